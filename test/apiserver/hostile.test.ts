@@ -11,11 +11,10 @@ import { withSkipReason } from "../skip-reason.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
 const PROGRAM = join(import.meta.dirname, "../netns/hostile-cluster.ts");
-/**
- * On a quiet machine nearly every Service has its address within a second. On a busy one the API
- * server alone may need several.
- */
-const LIMIT_MS = 15_000;
+/** The user reads a Service every 50 ms at most. Nearly all have an address after a few reads. */
+const LIMIT_READS = 300;
+/** Only ends a test that hangs. It takes about a minute. */
+const TIMEOUT_MS = 900_000;
 const missing = whyNoAttack();
 
 function whyNoAttack(): string | undefined {
@@ -29,20 +28,12 @@ test.skipIf(missing !== undefined)(
     const { stdout, stderr } = await promisify(execFile)(
       "unshare",
       ["--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", process.execPath, PROGRAM],
-      { timeout: 290_000 },
+      { timeout: TIMEOUT_MS },
     );
-    const { attacks, p99Ms, problems } = JSON.parse(stdout) as Report;
-    console.log(
-      [
-        ...attacks.map(
-          ({ name, services, longestMs }) =>
-            `${name}: ${services} Services, longest wait ${longestMs} ms`,
-        ),
-        `p99 of all assignments: ${p99Ms} ms`,
-      ].join("\n"),
-    );
+    const { attacks, problems } = JSON.parse(stdout) as Report;
+    console.table(attacks);
     expect(problems, stderr).toEqual([]);
-    expect(p99Ms).toBeLessThan(LIMIT_MS);
+    expect(attacks.filter(({ mostReads }) => mostReads > LIMIT_READS)).toEqual([]);
   },
-  300_000,
+  TIMEOUT_MS,
 );

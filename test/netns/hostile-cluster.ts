@@ -5,27 +5,26 @@
  * another controller, and the name of the only attack to run.
  */
 import { fork } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { pause, poll } from "../../lab/poll.ts";
+import { poll } from "../../lab/poll.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { Child } from "../apiserver/child.ts";
+import { PATIENCE_MS } from "../patience.ts";
 import { ATTACKS, HOSTILE, SHARED_ADDRESS, type Target } from "./hostile-requests.ts";
-import { type Assignment, EVERYDAY, ASSIGN_TIMEOUT_MS } from "./ordinary-user.ts";
+import { type Assignment, EVERYDAY, MAX_READS } from "./ordinary-user.ts";
 
 export interface Report {
   /**
    * For each attack: the number of Services that the ordinary user created meanwhile, and the
-   * longest wait for an address.
+   * most reads that one of them needed until it had an address.
    */
   readonly attacks: readonly {
     readonly name: string;
     readonly services: number;
-    readonly longestMs: number;
+    readonly mostReads: number;
   }[];
-  /** The wait that 99 of 100 Services don't exceed. */
-  readonly p99Ms: number;
   /** What happened to the controller, if anything did. */
   readonly problems: readonly string[];
 }
@@ -33,8 +32,6 @@ export interface Report {
 const CONTROLLER = process.argv[2] ?? resolve(import.meta.dirname, "../../controller/main.ts");
 const ONLY = process.argv[3];
 const ATTACK_MS = 5_000;
-/** Longest wait for a program to start and to lead (milliseconds). */
-const START_MS = 60_000;
 const NAMESPACE = "metallb-system";
 
 const MANIFEST = [
@@ -85,7 +82,7 @@ try {
   process.env["METALLB_NAMESPACE"] = NAMESPACE;
   await create(MANIFEST);
   await kubectl(["apply", "-f", join(import.meta.dirname, "../../crds/")]);
-  await kubectl(["wait", "--for=condition=Established", "--timeout=60s", "crd", "--all"]);
+  await kubectl(["wait", "--for=condition=Established", "--timeout=4m", "crd", "--all"]);
   await create(POOLS);
   process.stdout.write(`${JSON.stringify(await attack(server))}\n`);
   process.stderr.write(readFileSync(logFile, "utf8").slice(-10_000));
@@ -100,57 +97,60 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<Report> {
   const assignments: Assignment[] = [];
   const attacks: Report["attacks"][number][] = [];
   const problems: string[] = [];
-  let controller = startController();
-  const leader = await poll(holder, { timeoutMs: START_MS, what: "a leader" });
+  /** The first Service that the user creates from now on. */
+  const nextAssignment = (what: string): Promise<Assignment> => {
+    const now = Date.now();
+    const find = (): Assignment | undefined => assignments.find((each) => each.createdAtMs > now);
+    return poll(find, { timeoutMs: PATIENCE_MS, what });
+  };
+
+  let controller = await startController();
+  const leader = await holder();
   const user = fork(join(import.meta.dirname, "ordinary-user.ts")).on("message", (assignment) => {
     assignments.push(assignment as Assignment);
   });
-  await poll(() => assignments.length > 0, { timeoutMs: START_MS, what: "the first address" });
-  for (const { name, run } of [
-    { name: "no attack", run: () => pause(2_000) },
-    ...ATTACKS.filter((attack) => ONLY === undefined || attack.name === ONLY),
-  ]) {
-    const startMs = performance.timeOrigin + performance.now();
+  await nextAssignment("the first address");
+
+  for (const { name, run } of ATTACKS.filter((each) => ONLY === undefined || each.name === ONLY)) {
+    const before = assignments.length;
     await run(target);
-    const endMs = performance.timeOrigin + performance.now();
     // The last Service of this attack may still wait.
-    await poll(() => assignments.some(({ createdAtMs, tookMs }) => createdAtMs + tookMs > endMs), {
-      timeoutMs: START_MS,
-      what: `the ordinary user after the attack "${name}"`,
-    });
+    await nextAssignment(`the ordinary user after the attack "${name}"`);
+    const reads = assignments.slice(before).map((each) => each.reads);
+    attacks.push({ name, services: reads.length, mostReads: Math.max(...reads) });
     if (!controller.running) {
       problems.push(`the controller ended during the attack "${name}"`);
-      controller = startController();
+      controller = await startController();
     }
-    const waits = waitsOf(
-      assignments.filter(({ createdAtMs }) => createdAtMs >= startMs && createdAtMs <= endMs),
-    );
-    attacks.push({ name, services: waits.length, longestMs: waits.at(-1) ?? 0 });
   }
   if ((await holder()) !== leader) problems.push("the leader changed");
-  const waits = waitsOf(assignments);
+
   // All that the attackers created is still there when the next controller starts.
   await controller.stop();
-  controller = startController();
-  const stoppedAtMs = performance.timeOrigin + performance.now();
-  const isServed = ({ createdAtMs, tookMs }: Assignment): boolean =>
-    createdAtMs > stoppedAtMs && tookMs < ASSIGN_TIMEOUT_MS;
-  await poll(() => assignments.some(isServed), {
-    timeoutMs: START_MS,
-    what: "an address from the next controller",
-  }).catch((error: unknown) => problems.push(String(error)));
+  controller = await startController();
+  const { reads } = await nextAssignment("an address from the next controller");
+  if (reads === MAX_READS) problems.push("the next controller assigned no address");
   user.kill();
   await controller.stop({ kill: true });
-  return { attacks, p99Ms: waits[Math.ceil(waits.length * 0.99) - 1] ?? 0, problems };
+  return { attacks, problems };
 }
 
-function startController(): Child {
-  return new Child({
+/** Resolves when the controller leads, and its webhooks answer. */
+async function startController(): Promise<Child> {
+  const earlier = existsSync(logFile) ? readFileSync(logFile, "utf8").length : 0;
+  const controller = new Child({
     name: "controller",
     program: process.execPath,
-    args: [CONTROLLER, "--health-probe-port=0"],
+    args: [CONTROLLER, "--health-probe-port=0", "--pod-name=controller"],
     logFile,
   });
+  const hasLogged = (event: string): boolean =>
+    readFileSync(logFile, "utf8").includes(`"event":"${event}"`, earlier);
+  await poll(() => hasLogged("leading") && hasLogged("webhooksServed"), {
+    timeoutMs: PATIENCE_MS,
+    what: "the controller to start",
+  });
+  return controller;
 }
 
 async function holder(): Promise<string | undefined> {
@@ -164,11 +164,6 @@ async function holder(): Promise<string | undefined> {
     "jsonpath={.spec.holderIdentity}",
   ]);
   return stdout === "" ? undefined : stdout;
-}
-
-/** In whole milliseconds, the longest at the end. */
-function waitsOf(assignments: readonly Assignment[]): number[] {
-  return assignments.map(({ tookMs }) => Math.round(tookMs)).toSorted((a, b) => a - b);
 }
 
 async function create(items: readonly object[]): Promise<void> {

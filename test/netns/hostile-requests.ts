@@ -4,8 +4,10 @@
  * credentials.
  */
 import { Agent, request } from "node:https";
+import { createConnection } from "node:net";
 import { connect } from "node:tls";
 import { pause } from "../../lab/poll.ts";
+import { PATIENCE_MS } from "../patience.ts";
 
 /** The namespace of the hostile user. */
 export const HOSTILE = "hostile";
@@ -32,7 +34,10 @@ const METRICS = 9120;
 const LOOPS = 16;
 const agent = new Agent({ keepAlive: true, maxSockets: LOOPS, rejectUnauthorized: false });
 
-/** The status code; 0 when no answer came. */
+/**
+ * The status code; 0 when no answer came. It waits for a slow server, so that requests don't pile
+ * up there.
+ */
 function send(
   url: string,
   options: {
@@ -48,7 +53,7 @@ function send(
     ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
   };
   return new Promise((resolve) => {
-    const call = request(url, { method, agent, headers, timeout: 10_000 }, (response) =>
+    const call = request(url, { method, agent, headers, timeout: PATIENCE_MS }, (response) =>
       response.resume().once("close", () => resolve(response.statusCode ?? 0)),
     );
     call
@@ -210,6 +215,8 @@ export const ATTACKS: readonly Attack[] = [
   },
   { name: "small reviews on one connection, without waiting for answers", run: pipelined },
   { name: "slow requests", run: slow },
+  // The controller itself accepts them.
+  { name: "a flood of connections", run: (target) => repeat(target, 20_000, connectAndReset) },
   {
     name: "random tokens on /metrics",
     run: (target) =>
@@ -218,6 +225,11 @@ export const ATTACKS: readonly Attack[] = [
       ),
   },
 ];
+
+function connectAndReset(): Promise<unknown> {
+  const socket = createConnection(WEBHOOKS, "127.0.0.1", () => socket.resetAndDestroy());
+  return new Promise((resolve) => socket.on("error", () => {}).once("close", resolve));
+}
 
 /** 3,000 requests a second. */
 async function pipelined({ attackMs }: Target): Promise<void> {

@@ -5,26 +5,30 @@
  */
 
 import { pause } from "../../lab/poll.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
 import { type Service, services } from "../../lib/kube/objects.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
+import { PATIENCE_MS } from "../patience.ts";
 
 /** The namespace of the ordinary user. */
 export const EVERYDAY = "everyday";
 
 /**
- * One Service: the time when the API server had created it, and the time until it had an address
- * (milliseconds).
+ * One Service. Its wait is a count, because a slow API server or a busy machine delays the user's
+ * requests as much as the controller's.
  */
 export interface Assignment {
+  /** When the API server had created it, in milliseconds since 1970. */
   readonly createdAtMs: number;
-  readonly tookMs: number;
+  /** How often the user read it until it had an address. At most MAX_READS. */
+  readonly reads: number;
 }
 
-/** Interval at which a Service is polled. */
+/** Pause before each read (milliseconds). */
 const PAUSE_MS = 50;
-/** The user gives up after this time, and reports it as the wait. */
-export const ASSIGN_TIMEOUT_MS = 40_000;
+/** The user gives up after so many reads. On a quiet machine, they take 30 s. */
+export const MAX_READS = 600;
 
 if (process.send !== undefined) await main();
 
@@ -33,25 +37,35 @@ async function main(): Promise<void> {
     kubeConfig: loadKubeConfig(),
     userAgent: "ordinary-user",
     clock: systemClock,
-    requestTimeoutMs: ASSIGN_TIMEOUT_MS,
+    requestTimeoutMs: PATIENCE_MS,
   });
-  const now = (): number => performance.timeOrigin + performance.now();
   process.once("disconnect", () => process.exit(0));
   for (let number = 0; ; number++) {
-    const name = { namespace: EVERYDAY, name: `web-${number}` };
-    const spec = {
-      type: "LoadBalancer",
-      allocateLoadBalancerNodePorts: false,
-      ports: [{ port: 80 }],
-    } as Service["spec"];
-    await client.create(services, { metadata: name, spec });
-    const createdAtMs = now();
-    let hasAddress = false;
-    while (!hasAddress && now() - createdAtMs < ASSIGN_TIMEOUT_MS) {
+    // An overloaded API server fails some requests. That isn't what is tested here.
+    await useService(client, `web-${number}`).catch(async (error: unknown) => {
+      console.error(`the ordinary user: ${String(error)}`);
       await pause(PAUSE_MS);
-      hasAddress = (await client.get(services, name)).status?.loadBalancer?.ingress !== undefined;
-    }
-    process.send?.({ createdAtMs, tookMs: now() - createdAtMs } satisfies Assignment);
-    await client.delete(services, name);
+    });
   }
+}
+
+async function useService(client: KubeClient, serviceName: string): Promise<void> {
+  const name = { namespace: EVERYDAY, name: serviceName };
+  const spec = {
+    type: "LoadBalancer",
+    allocateLoadBalancerNodePorts: false,
+    ports: [{ port: 80 }],
+  } as Service["spec"];
+  await client.create(services, { metadata: name, spec });
+  const createdAtMs = Date.now();
+
+  let reads = 0;
+  let hasAddress = false;
+  while (!hasAddress && reads < MAX_READS) {
+    await pause(PAUSE_MS);
+    hasAddress = (await client.get(services, name)).status?.loadBalancer?.ingress !== undefined;
+    reads++;
+  }
+  process.send?.({ createdAtMs, reads } satisfies Assignment);
+  await client.delete(services, name);
 }
