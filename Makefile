@@ -92,6 +92,7 @@ coverage: ## report which product code the unit tests run, also as coverage/inde
 	@$(BIN)/vitest run --project unit --coverage
 
 bench: setup build ## run all benchmarks, and update docs/contributing/benchmarks.md
+	@scripts/setup bench
 	@$(BIN)/node bench/main.ts --bfd-minutes=30
 
 clean: ## delete everything that was built, except for the cache

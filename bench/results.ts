@@ -1,19 +1,51 @@
 /** Reads the recorded results. */
 import { readFileSync } from "node:fs";
 import type { Figure } from "./figure.ts";
+import { median } from "./median.ts";
 import { RESULTS_FILE, type Stamp } from "./stamp.ts";
 
 export interface Recorded extends Figure, Stamp {}
 
-/** The newest result for each case and metric of each benchmark. */
-export function newestFigures(): Recorded[] {
-  const newest = new Map<string, Recorded>();
-  for (const line of readFileSync(RESULTS_FILE, "utf8").split("\n")) {
-    if (line === "") continue;
-    const figure = JSON.parse(line) as Recorded;
-    // The file also contains single runs, so that a benchmark can continue after an interruption.
-    if (figure.bench === undefined) continue;
-    newest.set(`${figure.bench}|${figure.case}|${figure.metric}`, figure);
-  }
-  return [...newest.values()];
+/** The median of all runs that have recorded a figure. `samples` is their sum. */
+export interface Published extends Figure {
+  /** The best first. In all benchmarks, less is better. */
+  readonly runs: readonly Recorded[];
+}
+
+/** All figures in the results file, the oldest first. */
+export function recordedFigures(): Recorded[] {
+  const lines = readFileSync(RESULTS_FILE, "utf8").split("\n");
+  const entries = lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Recorded);
+  // The file also contains single samples, so that a benchmark can continue after an interruption.
+  return entries.filter(({ bench }) => bench !== undefined);
+}
+
+/** One figure for each case and metric of each benchmark. */
+export function medianFigures(recorded: readonly Recorded[] = recordedFigures()): Published[] {
+  const groups = Map.groupBy(recorded, (each) => `${each.bench}|${each.case}|${each.metric}`);
+  return [...groups.values()].flatMap((runs) => {
+    // A run that gave up is longer than any other.
+    const sorted = runs.toSorted(
+      (a, b) => Number(a.gaveUp ?? false) - Number(b.gaveUp ?? false) || a.value - b.value,
+    );
+    // With an even number of runs, the remarks are those of the longer one in the middle.
+    const middle = sorted[Math.floor(sorted.length / 2)];
+    if (middle === undefined) return [];
+
+    const { goal: _, samples, ...figure } = middle;
+    const goal = runs.at(-1)?.goal;
+    const allSamples = runs.reduce((sum, run) => sum + (run.samples ?? 0), 0);
+    return {
+      ...figure,
+      value: middle.gaveUp === true ? middle.value : median(runs.map(({ value }) => value)),
+      ...(goal === undefined ? {} : { goal }),
+      ...(samples === undefined ? {} : { samples: allSamples }),
+      runs: sorted,
+    };
+  });
+}
+
+/** The figure with the result of its worst run. */
+export function worstRun({ runs, ...figure }: Published): Figure {
+  return { ...(runs.at(-1) ?? figure), samples: figure.samples ?? runs.length };
 }

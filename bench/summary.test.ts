@@ -1,21 +1,41 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { newestFigures } from "./results.ts";
+import { medianFigures, type Recorded, worstRun } from "./results.ts";
 import { SUMMARY_PAGES, withFigures } from "./summary.ts";
 
 test.each(SUMMARY_PAGES)("%s shows the recorded figures", (path) => {
   const page = readFileSync(join(import.meta.dirname, "..", path), "utf8");
   expect(page).toContain("<!-- figures:");
-  expect(page, "Run 'node bench/main.ts --report'").toBe(withFigures(page, newestFigures()));
+  expect(page, "Run 'node bench/main.ts --report'").toBe(withFigures(page, medianFigures()));
 });
 
-test("a table shows only medians of at least three runs", () => {
-  const memory = { bench: "speaker-idle", metric: "p50", unit: "MB" };
-  const page = withFigures("<!-- figures: costs -->\nold\n<!-- end -->", [
-    { ...memory, case: "Herald: memory of a speaker", value: 94.6, samples: 3 },
-    { ...memory, case: "MetalLB: memory of a speaker", value: 52, samples: 2 },
-  ]);
-  expect(page).toContain("| Memory per node | 95 MB | Not measured |");
+function run(product: string, value: number, rest: Partial<Recorded> = {}): Recorded {
+  const stamp = { date: "2026-01-01T00:00", commit: "abc", machine: "test" };
+  const memory = { bench: "footprint", metric: "sum", unit: "MB", samples: 1 };
+  return { ...stamp, ...memory, case: `${product}: memory (PSS)`, value, ...rest };
+}
+
+test("a table shows the median of all runs, if there are at least three", () => {
+  const runs = [
+    ...[300, 900, 310, 100].map((value) => run("Herald", value)),
+    ...[200, 210].map((value) => run("MetalLB without FRR", value)),
+  ];
+  const page = withFigures("<!-- figures: costs -->\nold\n<!-- end -->", medianFigures(runs));
+  expect(page).toContain("| Memory on three nodes (PSS) | 305 MB | Not measured | Not measured |");
   expect(page).not.toContain("old");
+});
+
+test("a run that gave up counts as the longest, and the goal is the newest", () => {
+  const runs = [
+    run("Herald", 9, { gaveUp: true, goal: "old" }),
+    run("Herald", 20, { goal: "new" }),
+  ];
+  expect(medianFigures(runs)).toMatchObject([{ value: 9, gaveUp: true, goal: "new" }]);
+});
+
+test("a failure in one run of three is hidden by the median, but not by the worst run", () => {
+  const figures = medianFigures([0, 7, 0].map((value) => run("Herald", value)));
+  expect(figures).toMatchObject([{ value: 0 }]);
+  expect(figures.map(worstRun)).toMatchObject([{ value: 7, samples: 3 }]);
 });

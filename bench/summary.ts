@@ -3,6 +3,7 @@
  * with the comments `<!-- figures: NAME -->` and `<!-- end -->`.
  */
 import type { Figure } from "./figure.ts";
+import * as footprint from "./footprint/cases.ts";
 
 /** The pages with such tables, from the root of the repository. */
 export const SUMMARY_PAGES = ["README.md", "docs/benchmarks.md"] as const;
@@ -12,50 +13,60 @@ const MARKED_TABLE = /<!-- figures: (\w+) -->\n[^]*?<!-- end -->/g;
 /** A median of fewer runs isn't shown. */
 const MIN_RUNS = 3;
 
+interface Column {
+  readonly title: string;
+  /** The product's name in the cases of each benchmark that measures it. */
+  readonly names: { readonly footprint: string; readonly "failover-kind"?: string };
+}
+
 interface Row {
   readonly title: string;
-  readonly bench: string;
-  /** The figure's case, after the name of the load balancer. */
+  readonly bench: keyof Column["names"];
+  /** The figure's case, after the name of the product. */
   readonly case: string;
+  readonly metric: string;
   readonly format: (value: number) => string;
 }
 
+const COLUMNS: readonly Column[] = [
+  { title: "Herald", names: { footprint: footprint.HERALD, "failover-kind": "Herald" } },
+  { title: "MetalLB 0.15, default (with FRR)", names: { footprint: footprint.METALLB_DEFAULT } },
+  {
+    title: "MetalLB 0.15 without FRR",
+    names: { footprint: footprint.METALLB_WITHOUT_FRR, "failover-kind": "MetalLB" },
+  },
+];
+
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`;
+const megabytes = (mb: number): string => `${mb.toFixed(0)} MB`;
+const percent = (millicores: number): string => `${(millicores / 10).toFixed(1)}% of a core`;
 const roughly = (count: number): string => Number(count.toPrecision(2)).toLocaleString("en-US");
 
-function idle(title: string, what: string, format: Row["format"]): Row {
-  return { title, bench: "speaker-idle", case: `: ${what}`, format };
+function cost(title: string, quantity: string, format: Row["format"]): Row {
+  return { title, bench: "footprint", case: `: ${quantity}`, metric: "sum", format };
+}
+
+function outage(title: string, quantity: string): Row {
+  const what = `, a plain node: ${quantity}`;
+  return { title, bench: "failover-kind", case: what, metric: "p50", format: seconds };
 }
 
 const COSTS: readonly Row[] = [
-  idle("Memory per node", "memory of a speaker", (mb) => `${mb.toFixed(0)} MB`),
-  idle(
-    "CPU per node, while idle",
-    "CPU time of a speaker, in thousandths of a core",
-    (millicores) => `${(millicores / 10).toFixed(1)}% of a core`,
-  ),
-  idle("API requests per day, while idle", "API requests per day", roughly),
+  cost("Memory on three nodes (PSS)", footprint.PSS, megabytes),
+  cost("Of that, anonymous memory", footprint.ANONYMOUS, megabytes),
+  cost("CPU on three nodes, while idle", footprint.CPU, percent),
+  cost("API requests per day, while idle", footprint.REQUESTS, roughly),
+  cost("Of those, writes", footprint.WRITES, roughly),
 ];
 
 const FAILOVER: readonly Row[] = [
-  {
-    title: "Complete outage when a node dies",
-    bench: "failover-kind",
-    case: ", a plain node: all requests fail for",
-    format: seconds,
-  },
-  {
-    title: "Time until no more requests fail",
-    bench: "failover-kind",
-    case: ", a plain node: the last failed request begins",
-    format: seconds,
-  },
+  outage("Complete outage when a node dies", "all requests fail for"),
+  outage("Time until no more requests fail", "the last failed request begins"),
 ];
 
 const TABLES: Readonly<Record<string, readonly Row[]>> = {
-  summary: [...FAILOVER, ...COSTS],
   failover: FAILOVER,
-  costs: [...COSTS, idle("Writes to etcd per day, while idle", "API writes per day", roughly)],
+  costs: COSTS,
 };
 
 /**
@@ -67,19 +78,21 @@ export function withFigures(page: string, figures: readonly Figure[]): string {
   return page.replaceAll(MARKED_TABLE, (_, name: string) => {
     const rows = TABLES[name];
     if (rows === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
+    const columns = COLUMNS.filter(({ names }) => rows.some(({ bench }) => bench in names));
     const lines = rows.map((row) => {
-      const cells = ["Herald", "MetalLB"].map((product) => cellOf(row, product, figures));
+      const cells = columns.map((column) => cellOf(row, column, figures));
       return `| ${row.title} | ${cells.join(" | ")} |`;
     });
-    const table = ["| | Herald | MetalLB 0.15 |", "|---|---|---|", ...lines].join("\n");
+    const header = `| | ${columns.map(({ title }) => title).join(" | ")} |`;
+    const table = [header, `|---|${"---|".repeat(columns.length)}`, ...lines].join("\n");
     return `<!-- figures: ${name} -->\n\n${table}\n\n<!-- end -->`;
   });
 }
 
-function cellOf(row: Row, product: string, figures: readonly Figure[]): string {
-  // Requests are counted over all runs together, so they have a mean instead of a median.
+function cellOf(row: Row, { names }: Column, figures: readonly Figure[]): string {
+  const wanted = `${names[row.bench]}${row.case}`;
   const figure = figures
-    .filter(({ metric, samples = 0 }) => ["p50", "mean"].includes(metric) && samples >= MIN_RUNS)
-    .find((each) => each.bench === row.bench && each.case === product + row.case);
+    .filter(({ bench, metric }) => bench === row.bench && metric === row.metric)
+    .find((each) => each.case === wanted && (each.samples ?? 0) >= MIN_RUNS);
   return figure === undefined ? "Not measured" : row.format(figure.value);
 }

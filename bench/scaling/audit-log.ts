@@ -22,6 +22,8 @@ export interface Request {
 }
 
 interface AuditEvent {
+  readonly auditID: string;
+  readonly requestURI: string;
   readonly stage: string;
   readonly stageTimestamp: string;
   readonly verb: string;
@@ -31,6 +33,9 @@ interface AuditEvent {
   readonly objectRef?: Readonly<Partial<Record<"resource" | "subresource" | "name", string>>>;
   readonly responseStatus?: { readonly code?: number };
 }
+
+/** How long the API server keeps a watch that has no timeout, on average. */
+const DEFAULT_WATCH_SECONDS = 2_700;
 
 const POLICY = {
   apiVersion: "audit.k8s.io/v1",
@@ -42,6 +47,8 @@ export class AuditLog {
   /** The flags with which the API server writes this log. */
   readonly apiServerArgs: readonly string[];
   readonly #path: string;
+  /** The timeouts of the open watches (milliseconds), by their audit ID. */
+  readonly #watches = new Map<string, number>();
   #requests: Request[] = [];
   #bytesRead = 0;
 
@@ -64,6 +71,7 @@ export class AuditLog {
   clear(): void {
     rmSync(this.#path, { force: true });
     this.#requests = [];
+    this.#watches.clear();
     this.#bytesRead = 0;
   }
 
@@ -77,9 +85,20 @@ export class AuditLog {
       const event = JSON.parse(line) as AuditEvent;
       const isEndOfWatch = event.verb === "watch" && event.stage === "ResponseComplete";
       if (!isEndOfWatch) this.#requests.push(requestOf(event));
+      if (isEndOfWatch) this.#watches.delete(event.auditID);
+      else if (event.verb === "watch") this.#watches.set(event.auditID, timeoutMsOf(event));
     }
     return this.#requests.filter(({ at }) => at >= time);
   }
+
+  /** The timeout of each watch that was open at the last call of `since`. */
+  watchTimeoutsMs(): number[] {
+    return [...this.#watches.values()];
+  }
+}
+
+function timeoutMsOf({ requestURI }: AuditEvent): number {
+  return Number(/[?&]timeoutSeconds=(\d+)/.exec(requestURI)?.[1] ?? DEFAULT_WATCH_SECONDS) * 1000;
 }
 
 function requestOf(event: AuditEvent): Request {

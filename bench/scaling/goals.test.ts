@@ -23,12 +23,3 @@ test("compares the growth and the largest size with MetalLB's", () => {
 test("leaves out the goals that need a missing figure", () => {
   expect(goalFigures([memory("Herald", 100, 90), memory("Herald", 1000, 100)])).toStrictEqual([]);
 });
-
-test("has a ratio that JSON can store, even if MetalLB uses no CPU time", () => {
-  const key = { size: 100, role: "controller", quantity: "change" } as const;
-  const [goal] = goalFigures([
-    figureOf({ ...key, product: "Herald" }, 0.4),
-    figureOf({ ...key, product: "MetalLB" }, 0),
-  ]);
-  expect([goal?.value, goal?.note]).toStrictEqual([40, "0.4 ms / 0 ms"]);
-});

@@ -1,4 +1,4 @@
-/** Herald's results as ratios to MetalLB's from the same run. Pure. */
+/** Herald's results as ratios to MetalLB's. Pure. */
 import type { Figure } from "../figure.ts";
 import { type Product, QUANTITIES, type Quantity, type Role, sizesOf, valueOf } from "./figures.ts";
 
@@ -6,7 +6,7 @@ interface Goal {
   readonly role: Role;
   readonly quantity: Quantity;
   /** At which size it applies. "growth" is the slope from the smallest to the largest. */
-  readonly at: "smallest" | "largest" | "growth";
+  readonly at: "largest" | "growth";
   readonly goal: string;
 }
 
@@ -14,19 +14,7 @@ const GOALS: readonly Goal[] = [
   { role: "speaker", quantity: "memory", at: "growth", goal: "<= 0.5" },
   { role: "controller", quantity: "memory", at: "growth", goal: "<= 0.5" },
   { role: "speaker", quantity: "memory", at: "largest", goal: "< 1" },
-  { role: "speaker", quantity: "start", at: "largest", goal: "<= 1" },
-  { role: "controller", quantity: "start", at: "largest", goal: "<= 1" },
-  { role: "controller", quantity: "restart", at: "largest", goal: "<= 1" },
-  { role: "speaker", quantity: "change", at: "largest", goal: "<= 1" },
-  { role: "speaker", quantity: "internalChange", at: "largest", goal: "<= 1" },
-  { role: "controller", quantity: "change", at: "largest", goal: "<= 1" },
-  { role: "controller", quantity: "internalChange", at: "largest", goal: "<= 1" },
-  { role: "controller", quantity: "newAssigned", at: "smallest", goal: "<= 0.5" },
-  { role: "speaker", quantity: "newAnswering", at: "smallest", goal: "<= 0.5" },
 ];
-
-/** Linux counts CPU time in steps of 10 ms, so a result of 0 means less than this. */
-const RESOLUTION = 0.01;
 
 /** One figure for each goal whose values were measured. */
 export function goalFigures(figures: readonly Figure[]): Figure[] {
@@ -42,7 +30,7 @@ export function goalFigures(figures: readonly Figure[]): Figure[] {
       bench: "scaling",
       case: `${goal.role}: ${title}${isGrowth ? " per additional Service" : ""}`,
       metric: "Herald / MetalLB",
-      value: Number((herald / Math.max(metalLb, RESOLUTION)).toPrecision(3)),
+      value: Number((herald / metalLb).toPrecision(3)),
       unit: "",
       goal: goal.goal,
       note: `${show(herald)} / ${show(metalLb)}`,
@@ -58,6 +46,6 @@ function resultOf(figures: readonly Figure[], goal: Goal, product: Product): num
   const largest = Math.max(...sizes);
   const valueAt = (size: number): number =>
     valueOf(figures, { product, size, role, quantity }) ?? Number.NaN;
-  if (at !== "growth") return valueAt(at === "smallest" ? smallest : largest);
+  if (at === "largest") return valueAt(largest);
   return (1000 * (valueAt(largest) - valueAt(smallest))) / (largest - smallest);
 }

@@ -1,9 +1,8 @@
 /** The part of `main.ts` that runs on the control host. Its first argument is the lab's name. */
 import { labFolder, readState } from "../../lab/cluster/state.ts";
-import { type Figure, printFigure } from "../figure.ts";
+import { printFigure } from "../figure.ts";
 import { listOption } from "../options.ts";
 import { figureOf, type Key, type Product, PRODUCTS } from "./figures.ts";
-import { goalFigures } from "./goals.ts";
 import { Testbed } from "./testbed.ts";
 import { Trial } from "./trial.ts";
 import {
@@ -27,7 +26,6 @@ const skipped = listOption("skip") ?? [];
 const state = readState(labFolder(process.argv[2] ?? ""));
 if (state === undefined) throw new Error("Run bench/scaling/main.ts instead of this file");
 const testbed = new Testbed(state);
-const figures: Figure[] = [];
 
 await testbed.start();
 await createBasics(testbed);
@@ -42,7 +40,6 @@ for (const [index, size] of sizes.entries()) {
   for (const product of products) await measure(product, services);
   if (size === PLAIN_SIZE) await measurePlainProgram(services);
 }
-for (const figure of goalFigures(figures)) printFigure(figure);
 
 async function measure(product: Product, services: Group): Promise<void> {
   const size = services.count;
@@ -69,7 +66,5 @@ async function measurePlainProgram(services: Group): Promise<void> {
 }
 
 function report(key: Key, value: number): void {
-  const figure = figureOf(key, value);
-  figures.push(figure);
-  printFigure(figure);
+  printFigure(figureOf(key, value));
 }

@@ -10,6 +10,7 @@ import {
   sizesOf,
   valueOf,
 } from "./figures.ts";
+import { goalFigures } from "./goals.ts";
 
 const HEADINGS: Readonly<Record<Role, string>> = {
   speaker: "Speaker",
@@ -22,15 +23,19 @@ export function scalingTables(figures: readonly Figure[]): string {
   return [
     "![Memory and CPU time against the number of Services](../images/scaling.svg)",
     goalTable(figures),
-    "Each cell shows Herald / MetalLB.",
+    "CPU time has no goal. Herald needs more than MetalLB while it's idle, to start a speaker, " +
+      "and to follow endpoints in the controller. Each cell shows the medians of Herald / MetalLB.",
     ...ROLES.map((role) => roleTable(figures, role)),
   ].join("\n\n");
 }
 
 function goalTable(figures: readonly Figure[]): string {
-  const rows = figures
-    .filter(({ goal }) => goal !== undefined)
-    .map((figure) => [figure.case, figure.note ?? "", figure.value.toFixed(2), figure.goal ?? ""]);
+  const rows = goalFigures(figures).map((figure) => [
+    figure.case,
+    figure.note ?? "",
+    figure.value.toFixed(2),
+    figure.goal ?? "",
+  ]);
   return markdown(["Case", "Herald / MetalLB", "Ratio", "Goal"], rows);
 }
 

@@ -160,7 +160,8 @@ export class PodProgram {
     const ready = await httpProbeSucceeds(namespace, this.#readinessProbe());
     if (record === undefined || this.#record !== record) return;
     this.#setReady(ready);
-    this.#scheduleProbe(ready ? SLOW_PROBE_MS : FAST_PROBE_MS);
+    const { probeIntervalMs = SLOW_PROBE_MS } = this.#override;
+    this.#scheduleProbe(ready ? probeIntervalMs : FAST_PROBE_MS);
   }
 
   #setReady(ready: boolean): void {

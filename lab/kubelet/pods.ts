@@ -69,6 +69,8 @@ export interface ProgramOverride {
   readonly args?: readonly string[];
   /** Environment with priority over the pod's own. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Time between two readiness probes while the program is ready. The default is 3 s. */
+  readonly probeIntervalMs?: number;
   /** Keys of its Secret volumes with another text. */
   readonly secret?: Readonly<Record<string, string>>;
 }

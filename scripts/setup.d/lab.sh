@@ -78,8 +78,7 @@ build_metallb() {
   local sources
   go_build "$1" test/peers/metallb "" go.universe.tf/metallb/{controller,speaker}
   # Its chart and its manifests, as users install it.
-  sources=$(cd "$root/test/peers/metallb" &&
-    GOFLAGS=-mod=readonly go list -m -f '{{.Dir}}' go.universe.tf/metallb)
+  sources=$(metallb_sources)
   mkdir "$1/install"
   cp -r --no-preserve=mode "$sources/charts/metallb" \
     "$sources/config/manifests/metallb-native.yaml" "$1/install/"
@@ -93,6 +92,17 @@ get_metallb_chart() {
   cp -r --no-preserve=mode "$sources/charts/metallb" "$1/chart"
 }
 
+# The sidecars of MetalLB's speaker, except for FRR itself.
+build_frr_tools() {
+  go_build "$1" test/peers/metallb "" go.universe.tf/metallb/frr-tools/metrics
+  cp "$(metallb_sources)/frr-tools/reloader/frr-reloader.sh" "$1/"
+}
+
+metallb_sources() {
+  (cd "$root/test/peers/metallb" && GOFLAGS=-mod=readonly go list -m -f '{{.Dir}}' go.universe.tf/metallb)
+}
+
+need_frr_tools() { [[ -x $cache/bin/metallb-frr-$metallb_version/metrics ]] || need_go; }
 need_pods() { [[ -x $cache/bin/$(folder_of lab/images/backend)/backend ]] || need_go; }
 need_peers() { [[ -x $cache/bin/metallb-$metallb_version/install ]] || need_go; }
 
@@ -102,3 +112,5 @@ setup_peers() {
   provide "metallb-$metallb_version" build_metallb controller speaker install
   provide "metallb-$newest_metallb_version" get_metallb_chart chart
 }
+
+setup_frr_tools() { provide "metallb-frr-$metallb_version" build_frr_tools metrics frr-reloader.sh; }

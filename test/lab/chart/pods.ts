@@ -22,20 +22,25 @@ grep -qF "$token" "$own"
 KUBECONFIG=$own exec "$NODE" "$DIST/$program" "$@"
 `;
 
-/** The Helm values that the lab needs. Also writes the files that they name. */
-export function labValues(lab: Lab): object {
+/** The command and the environment of a pod. Also writes the files that they name. */
+export function entryPoint(lab: Lab): { command: string[]; env: Record<string, string> } {
   const folder = labFolder(lab.name).path;
-  const entryPoint = join(folder, "entry-point");
-  writeFileSync(entryPoint, ENTRY_POINT);
+  const path = join(folder, "entry-point");
+  writeFileSync(path, ENTRY_POINT);
   const env = {
     NODE,
     DIST: join(CHECKOUT, "dist"),
     KUBECTL: programPath("kubectl"),
     HERALD_EXCLUDEL2: writeExcludedInterfaces(folder),
   };
+  return { command: ["bash", path], env };
+}
 
+/** The Helm values that the lab needs. */
+export function labValues(lab: Lab): object {
+  const entry = entryPoint(lab);
   const valuesWith = (args: readonly string[]): object => {
-    const overrides = lab.nodes.map((node) => [node, { command: ["bash", entryPoint], args, env }]);
+    const overrides = lab.nodes.map((node) => [node, { ...entry, args }]);
     return {
       // The lab then probes the port of the last flag.
       readinessProbe: { enabled: false },

@@ -6,5 +6,6 @@ package metallb
 
 import (
 	_ "go.universe.tf/metallb/controller"
+	_ "go.universe.tf/metallb/frr-tools/metrics"
 	_ "go.universe.tf/metallb/speaker"
 )
