@@ -18,8 +18,8 @@ const FILES = {
   ],
   /** The longest lab file. In `lab`, it would start last, because its source is short. */
   situations: ["test/lab/situations/situations.test.ts"],
-  /** Kubernetes in network namespaces. Other files directly in test/lab/ are unit tests. */
-  lab: ["test/lab/*/**/*.test.ts", "test/lab/lab.test.ts"],
+  /** Kubernetes in network namespaces. The other files in test/lab/ are unit tests. */
+  lab: ["test/lab/!(checker)/**/*.test.ts", "test/lab/lab.test.ts"],
   kind: ["test/kind/**/*.test.ts"],
   /** Reads the requests that the tests on kind have recorded. */
   rights: ["test/rights-of-run.test.ts"],

@@ -65,6 +65,14 @@ export class ClientProgram<Line> {
     }
   }
 
+  /** Sends the program a line of JSON, and returns the next line of its output. */
+  async ask(question: unknown): Promise<Line> {
+    const { length } = this.lines;
+    this.#child.stdin?.write(`${JSON.stringify(question)}\n`);
+    await this.until((lines) => lines.length > length, 300_000);
+    return this.lines.pop() as Line;
+  }
+
   /** Stops the program, and returns all of its output. */
   async stop(): Promise<readonly Line[]> {
     this.#child.stdin?.end();

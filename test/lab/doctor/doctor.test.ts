@@ -1,7 +1,8 @@
 /** `kubectl herald doctor` names each fault, and its advice fixes it. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { STRANGER } from "../../../lab/cluster/herald-workloads.ts";
 import { labFolder } from "../../../lab/cluster/state.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
@@ -10,9 +11,11 @@ import { LivePage } from "../../../lab/observers/live-page.ts";
 import { WITHIN, eventsOf, expectAddress, serviceOf } from "../../../lab/observers/observe.ts";
 import { CHECKOUT, NODE, programPath, searchPath } from "../../../lab/programs.ts";
 import { advertisement } from "../../../lab/resources.ts";
+import { auditArgs } from "../checker/api-traffic.ts";
+import { Checker } from "../checker/checker.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { expectErrors } from "../logged-errors.ts";
-import { CLIENTS_FAIL, FAULTS, GOOD, LATE, patch, SPREAD } from "./faults.ts";
+import { CLIENTS_FAIL, FAULTS, GOOD, LATE, patch, SIDE_EFFECTS, SPREAD } from "./faults.ts";
 
 interface Finding {
   readonly reason: string;
@@ -89,9 +92,12 @@ async function nft(lab: Lab, script: string): Promise<void> {
 
 describeOnLab(
   "kubectl herald doctor",
-  { name: "doctor", nodes: 2, herald: { controllers: 1 } },
+  { name: "doctor", nodes: 2, apiServerArgs: auditArgs("doctor"), herald: { controllers: 1 } },
   (lab) => {
+    let checker: Checker;
+    afterAll(() => checker.stop());
     beforeAll(async () => {
+      checker = await Checker.start(lab());
       await lab().apply(GOOD.join("\n---\n"));
       await expectAddress(lab(), "holder", "172.20.250.2");
       await expectAddress(lab(), "first", "172.20.247.1");
@@ -103,18 +109,8 @@ describeOnLab(
       await lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: causes });
       await lab().apply([...GOOD, causes].join("\n---\n"));
       const names = FAULTS.map(({ finding }) => finding);
-      const findings = await eventually(
-        async () => {
-          const all = await doctor(lab());
-          assert.deepEqual(
-            names.filter((name) => !all.has(name)),
-            [],
-            `found ${[...all].map(([name, { message }]) => `${name}: ${message}`).join("\n")}`,
-          );
-          return all;
-        },
-        { ...WITHIN, what: "all findings" },
-      );
+      await checker.expectSettled({ isServed: false, findings: names, tolerated: SIDE_EFFECTS });
+      const findings = await doctor(lab());
       for (const [name, { message, nextStep }] of findings) {
         assert.match(`${message} ${nextStep}`, /\. [A-Z]/, `${name} has a cause and a fix`);
       }
@@ -125,10 +121,7 @@ describeOnLab(
           await lab().kubectl(kubectl);
         }
       }
-      await eventually(async () => assert.deepEqual([...(await doctor(lab())).keys()], []), {
-        ...WITHIN,
-        what: "no findings",
-      });
+      await checker.expectRecovered({ isServed: true });
     });
 
     test("reports a closed port, a second load balancer, and an IP address conflict", async () => {
@@ -142,25 +135,24 @@ describeOnLab(
       await lab().apply(LATE.join("\n---\n"));
       await expectAddress(lab(), "late", "172.20.248.2");
       const address = await expectAddress(lab(), "web", "172.20.250.1");
+      const { path, token } = labFolder(lab().name);
+      // A conflict ends soon after the last claim, so they continue until doctor has found it.
       const claims = lab().exec(CLIENT, [
-        programPath("arping"),
-        "-i",
-        "eth0",
-        "-S",
-        address,
+        "sh",
         "-c",
-        "10",
-        "-w",
-        "10",
-        "172.20.0.11",
+        `rm -f ${path}/seen; for turn in $(seq 100); do [ -e ${path}/seen ] && break; ` +
+          `${programPath("arping")} -i eth0 -S ${address} -c 2 -w 2 172.20.0.11; done`,
       ]);
+      const conflict = await found(lab(), "AddressConflict web");
+      expect(conflict.message).toContain(await lab().nodeMac(CLIENT));
+      await lab().exec("control", ["touch", `${path}/seen`]);
+
       await nft(
         lab(),
         "add table bridge closed\n" +
           "add chain bridge closed forward { type filter hook forward priority 2; }\n" +
           "add rule bridge closed forward ip protocol udp udp dport 7947 drop\n",
       );
-      const { path, token } = labFolder(lab().name);
       const overwrite =
         `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" ` +
         `-H 'Content-Type: application/merge-patch+json' ` +
@@ -174,15 +166,12 @@ describeOnLab(
       ]);
       await found(lab(), "StatusContested holder");
       await lab().exec("control", ["touch", `${path}/found`]);
-      const conflict = await found(lab(), "AddressConflict web");
-      expect(conflict.message).toContain(await lab().nodeMac(CLIENT));
       await found(lab(), "SpeakersUnreachable node1");
-      // The speakers find each other again during the next tests.
       await nft(lab(), "delete table bridge closed\n");
       await Promise.all([claims, rival]);
       const addresses = ["172.20.250.2-172.20.250.50"];
       await lab().kubectl(patch("ipaddresspool/a-main", { addresses }));
-      await gone(lab(), "AddressConflict web");
+      await checker.expectRecovered({ isServed: true });
     });
 
     test("the Service, status, and the page say why clients fail", async () => {
@@ -197,24 +186,12 @@ describeOnLab(
           "add rule bridge filtered forward ether type arp arp saddr ip 172.20.250.42 drop\n",
       );
       await lab().apply(CLIENTS_FAIL.flatMap(({ cause }) => cause).join("\n---\n"));
-      const since = Date.now();
-      const messages = await eventually(
-        async () => {
-          const { stdout } = await lab().herald(["status", "--output", "json"]);
-          const { problems } = JSON.parse(stdout) as { problems: Finding[] };
-          const names = problems.map(({ reason, subject }) => `${reason} ${subject.name}`);
-          assert.deepEqual(
-            CLIENTS_FAIL.filter(({ reason, name }) => !names.includes(`${reason} ${name}`)),
-            [],
-            `found ${names.join(", ")}`,
-          );
-          return problems
-            .filter(({ subject }) => CLIENTS_FAIL.some(({ name }) => name === subject.name))
-            .map(({ message }) => message);
-        },
-        { ...WITHIN, what: "all reasons in kubectl herald status" },
-      );
-      console.log(`status names all reasons after ${Date.now() - since} ms`);
+      const { findings } = await checker.expectSettled({
+        isServed: false,
+        findings: CLIENTS_FAIL.map(({ reason, name }) => `error ${reason} ${name}`),
+        tolerated: ["warning PoolOutsideNetwork outside"],
+      });
+      const messages = findings.map(({ message }) => message);
       for (const { name, reason } of CLIENTS_FAIL) {
         await eventually(
           async () => {
@@ -232,7 +209,6 @@ describeOnLab(
           { ...WITHIN, what: `${reason} on the Service ${name}` },
         );
       }
-      console.log(`the Services name all reasons after ${Date.now() - since} ms`);
       const page = await LivePage.open(lab());
       await eventually(
         async () => {
@@ -293,8 +269,14 @@ describeOnLab(
       };
       await changeFirewalls("-I");
       try {
+        const { findings } = await checker.expectSettled({
+          isServed: false,
+          findings: ["error SomeConnectionsFail spread"],
+          // Their only pod can be on another node than their leader.
+          tolerated: ["warning ConnectionTimeout"],
+        });
+        expect(findings[0]?.nextStep).toMatch(/#only-some-/);
         await testEndsWith(lab(), "spread", 1, /Only \d+ of 32 connections from node\d/);
-        assert.match((await found(lab(), "SomeConnectionsFail spread")).nextStep, /#only-some-/);
         await conditionBecomes(/^SomeConnectionsFail: Only \d+ of 32/);
       } finally {
         await changeFirewalls("-D");
@@ -350,10 +332,16 @@ describeOnLab(
     });
 
     test("finds nothing when everything is fixed", async () => {
-      await eventually(async () => assert.deepEqual([...(await doctor(lab())).keys()], []), {
-        ...WITHIN,
-        what: "no findings",
-      });
+      await checker.expectRecovered({ isServed: true });
+    });
+
+    test("bundle holds nothing of another application in Herald's namespace", async () => {
+      const file = join(labFolder(lab().name).path, `bundle-${Date.now()}.tar.gz`);
+      expect(await lab().herald(["bundle", "--filename", file])).toMatchObject({ code: 0 });
+      const { stdout } = await lab().exec("control", ["zcat", file]);
+      expect(stdout).toContain("logs/speaker-");
+      expect(stdout).not.toContain(STRANGER.secret);
+      expect(stdout).not.toContain(STRANGER.name);
     });
 
     test("reports Services left unannounced after Herald's loadBalancerClass changed", async () => {

@@ -222,6 +222,9 @@ export const FAULTS: readonly Fault[] = [
   },
 ];
 
+/** The other findings that `FAULTS` cause. */
+export const SIDE_EFFECTS: readonly string[] = ["warning PoolNotAnnounced silent"];
+
 /**
  * Services with an address that clients can't use. The test also gives 172.20.250.41 to another
  * machine, and drops the answers for .42.

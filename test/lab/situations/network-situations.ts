@@ -17,7 +17,7 @@ import { type SituationScene, mostFrequent } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";
 
 const LOCAL_APP = "local";
-const LOCAL_SERVICE = { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } };
+export const LOCAL_SERVICE = { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } };
 const ONLY_NODE1 = { nodeSelectors: [nodeNamed("node1")] };
 
 export const NETWORK_SITUATIONS: readonly Situation[] = [
@@ -41,12 +41,14 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "proxy-arp",
     title: "New Services, and the router has local proxy ARP",
+    tolerated: ["warning AddressConflict"],
     services: { ipv4Only: true },
     network: enableLocalProxyArp,
   },
   {
     name: "proxy-arp-restart",
     title: "All speakers restart, and the router has local proxy ARP",
+    tolerated: ["warning AddressConflict"],
     services: { ipv4Only: true },
     cache: "flush",
     async fault(scene) {
@@ -58,6 +60,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "spoofing-filter",
     title: "An upgrade is stuck, and the hypervisor filters foreign MAC addresses",
+    findings: ["warning NoSpeaker"],
     cache: "flush",
     network: filterSpoofing,
     fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
@@ -66,6 +69,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "vlan-without-address",
     title: "New Services in a network in which the nodes have no address",
+    tolerated: ["warning PoolOutsideNetwork"],
     services: { prefixes: { ipv4: "203.0.113.", ipv6: "2001:db8::" } },
     network: (scene) =>
       addSecondNetwork(scene, (host) =>
@@ -88,6 +92,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "vip-on-all-nodes",
     title: "A new `Local` Service whose VIP is also configured on all nodes",
+    findings: ["error UnexpectedARPReply"],
     services: { count: 1, spec: LOCAL_SERVICE },
     async network(scene) {
       await addVipsToAllNodes(scene);
@@ -100,6 +105,8 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "ipvs",
     title: "A node loses power, with IPVS without `strictARP` (imitated)",
+    findings: ["warning NodeDown"],
+    toleratedOfNetwork: ["warning UnexpectedARPReply"],
     services: { ipv4Only: true },
     network: addVipsToAllNodes,
     async fault(scene) {
@@ -127,7 +134,8 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   },
 ];
 
-async function deployLocalApp(scene: SituationScene, node: string): Promise<void> {
+/** Runs the pod of `LOCAL_SERVICE` on this node. */
+export async function deployLocalApp(scene: SituationScene, node: string): Promise<void> {
   scene.onUndo(() => scene.testbed.undeploy(LOCAL_APP));
   await scene.testbed.deploy(LOCAL_APP, node);
 }

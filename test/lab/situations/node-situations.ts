@@ -11,12 +11,13 @@ import { SETUP_MS, type SituationScene } from "./scene/scene.ts";
 import { WEB } from "./scene/testbed.ts";
 import type { Expectation, Situation } from "./situation.ts";
 
-const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
 export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "power-loss",
     title: "The leader loses power",
+    findings: ["warning NodeDown"],
     fault: async (scene) => powerOff(scene, await scene.busiestNode()),
   },
   {
@@ -42,11 +43,14 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "partition",
     title: "The leader is cut off from all other hosts",
+    // The lab's kubelet doesn't use the switch, so it keeps renewing the node's Lease.
+    findings: ["warning NodeUnreachable"],
     fault: async (scene) => split(scene, [await scene.busiestNode()]),
   },
   {
     name: "healed-partition",
     title: "A partition heals, and then the node on the router's side loses power",
+    findings: ["warning NodeDown"],
     async fault(scene) {
       // The gratuitous ARPs of the first election would repair the router's cache by chance.
       await pause(28_000);
@@ -68,6 +72,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-nothing",
     title: "The leader sends, but receives nothing",
+    findings: ["warning NodeUnreachable"],
     async fault(scene) {
       const leader = await scene.busiestNode();
       await pinNeighbors(scene, leader);
@@ -77,6 +82,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-no-ip",
     title: "The leader receives ARP, but no IP packets",
+    findings: ["warning NodeUnreachable"],
     async fault(scene) {
       await scene.filter([`oifname ${await scene.busiestNode()} ether type != arp drop`]);
     },
@@ -84,6 +90,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "killall",
     title: "`k3s-killall.sh` runs on the leader",
+    findings: ["warning SpeakersUnreachable"],
     async fault(scene) {
       const leader = await scene.busiestNode();
       scene.onUndo(() => scene.lab.restore(leader));
@@ -93,6 +100,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "stopped-agent",
     title: "The leader is NotReady without kubelet and kube-proxy, and the pod is replaced",
+    tolerated: ["warning NodeNotReady"],
     async fault(scene) {
       const { lab, testbed } = scene;
       const leader = await scene.busiestNode();
@@ -125,6 +133,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "stalling-survivors",
     title: "The leader loses power, and the other speakers stall half of the time",
+    findings: ["warning NodeDown"],
     async fault(scene) {
       const leader = await scene.busiestNode();
       throttle(scene, scene.nodesExcept(leader), { pauseMs: 400, runMs: 400 });
@@ -134,6 +143,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "replay",
     title: "The leader loses power, and another host replays its datagrams",
+    findings: ["warning NodeDown"],
     async fault(scene) {
       const leader = await scene.busiestNode();
       await replayDatagrams(scene, leader);
@@ -143,6 +153,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "hundred-vips",
     title: "A node with 100 VIPs loses power, and each VIP is taken once",
+    findings: ["warning NodeDown"],
     // The busiest of three nodes has at least a third of the 300 VIPs.
     services: { count: 150 },
     async fault(scene) {

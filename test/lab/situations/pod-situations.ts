@@ -37,6 +37,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pause-then-power-loss",
     title: "The node of one pod pauses for 2 s, and then that of the other loses power",
+    findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
     async fault(scene) {

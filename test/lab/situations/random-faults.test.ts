@@ -10,9 +10,9 @@ const ROUNDS = Number(process.env["HERALD_ROUNDS"] ?? 3);
 describeOnTestbed(
   "during and after random faults",
   { name: "random-faults", nodes: NODES },
-  (testbed) => {
+  (testbed, checker) => {
     for (const seed of seeds(ROUNDS)) {
-      const situation = randomSituation(seed);
+      const situation = randomSituation(seed, checker);
       test(`one node serves each VIP, ${situation.name}: ${situation.title}`, async () => {
         const outcome = await runSituation(testbed(), situation, { budgetMs: RECOVERY_MS });
         expectRecovered(outcome);

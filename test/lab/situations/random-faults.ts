@@ -6,10 +6,11 @@ import { CLIENT } from "../../../lab/lab.ts";
 import { pause } from "../../../lab/poll.ts";
 import { nodeNamed } from "../../../lab/resources.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import type { Checker } from "../checker/checker.ts";
 import { cachedHosts, leadersOf } from "./client/wire.ts";
 import { closeMembershipPort, nftSet, powerOff, split, throttle } from "./scene/faults.ts";
 import type { SituationScene } from "./scene/scene.ts";
-import type { Situation } from "./situation.ts";
+import { FINDINGS_OF_TESTBED, type Situation } from "./situation.ts";
 
 /** With four nodes, a partition can leave both sides without a quorum. */
 export const NODES = 4;
@@ -57,6 +58,15 @@ const FATAL = ["partition with the client", "partition with the API server", "pa
 /** Time to recover, during the faults and after them. The longest hold of a crash is 4 s. */
 export const RECOVERY_MS = 20_000;
 
+/** While the client is served, `doctor` can warn about the faulty nodes, but has no error. */
+const TOLERATED = [
+  ...FINDINGS_OF_TESTBED,
+  "warning NodeDown",
+  "warning NodeUnreachable",
+  "warning NoSpeaker",
+  "warning SpeakersUnreachable",
+];
+
 /** With this offset, the first six seeds contain 13 of the 16 kinds of faults. */
 const SEED_OFFSET = 20;
 
@@ -73,7 +83,7 @@ function leavesOneNode(steps: readonly Step[]): boolean {
 }
 
 /** The faults of this seed. After they end, exactly one node must serve each VIP. */
-export function randomSituation(seed: number): Situation {
+export function randomSituation(seed: number, checker: () => Checker): Situation {
   const random = seededRandom(seed + SEED_OFFSET);
   const faults = pick(random, Object.entries(FAULTS), oneOf(random, [1, 2, 3]));
   const steps = faults.map(([name, start]) => {
@@ -92,9 +102,13 @@ export function randomSituation(seed: number): Situation {
         await pause(delayMs);
       }
       await pause(durationMs);
-      if (leavesOneNode(steps)) await client.untilServed(RECOVERY_MS);
+      if (leavesOneNode(steps)) {
+        await client.untilServed(RECOVERY_MS);
+        await checker().expectSettled({ isServed: true, tolerated: TOLERATED });
+      }
       await endFaults();
       await scene.testbed.untilSpeakersReady();
+      await checker().expectRecovered({ isServed: true, tolerated: FINDINGS_OF_TESTBED });
       scene.startClock();
       return () => expectCachedLeaders(scene);
     },

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../../lab/eventually.ts";
 import { pause } from "../../../lab/poll.ts";
+import type { Checker } from "../checker/checker.ts";
 import { Client, type NeighborCache } from "./client/client.ts";
 import { SETUP_MS, SituationScene, type ServiceOptions } from "./scene/scene.ts";
 import type { Testbed } from "./scene/testbed.ts";
@@ -9,7 +10,7 @@ import type { Testbed } from "./scene/testbed.ts";
 /** More that the wire must show. It throws while that isn't so, and is repeated. */
 export type Expectation = () => Promise<void> | void;
 
-/** A network and a fault. In each situation, the client must be served on all VIPs. */
+/** A network and a fault. Unless `clientFails`, the client must be served on all VIPs. */
 export interface Situation {
   /** Selects the situation on a command line. */
   readonly name: string;
@@ -23,6 +24,8 @@ export interface Situation {
   readonly isHeraldOnly?: boolean;
   /** Sets up the network, before the Services exist. */
   readonly network?: (scene: SituationScene) => Promise<void>;
+  /** A fault that starts before the Services exist. */
+  readonly earlyFault?: (scene: SituationScene) => Promise<void>;
   /**
    * Starts when the client is served, and lasts until the end. Without a fault, the outage counts
    * from the creation of the Services.
@@ -30,6 +33,14 @@ export interface Situation {
   readonly fault?: (scene: SituationScene, client: Client) => Promise<Expectation | void>;
   /** For how long the client continues after the fault, because an outage could start late. */
   readonly watchSeconds?: number;
+  /** No load balancer can serve the client while the fault lasts. */
+  readonly clientFails?: boolean;
+  /** What `doctor` must find while the fault lasts, written as in `Expected`. */
+  readonly findings?: readonly string[];
+  /** What it can find too. Any other finding fails the test. */
+  readonly tolerated?: readonly string[];
+  /** What it can find because of `network`, also after the fault. */
+  readonly toleratedOfNetwork?: readonly string[];
 }
 
 /** What the client saw. */
@@ -45,9 +56,12 @@ export interface Outcome {
 export interface RunOptions {
   /** Time for the load balancer to recover, after `watchSeconds`. */
   readonly budgetMs: number;
-  /** Must pass before the fault starts, and at the end, while the fault still lasts. */
-  readonly inspect?: (scene: SituationScene) => Promise<void>;
+  /** Judges Herald's word while the fault lasts, and after it's undone. */
+  readonly checker?: Checker;
 }
+
+/** Each scene uses up its pool, and the host `backend` has no speaker. */
+export const FINDINGS_OF_TESTBED = ["warning PoolFull", "warning NoSpeaker backend"];
 
 /** The client connects to a sample of a larger pool, so that it leaves CPU time to the speakers. */
 const MAX_WATCHED_VIPS = 40;
@@ -55,7 +69,7 @@ const MAX_WATCHED_VIPS = 40;
 /**
  * Runs the situation, and then restores the testbed.
  *
- * @throws Error when the situation can't be set up.
+ * @throws Error when the situation can't be set up, or when the checker finds something wrong.
  */
 export async function runSituation(
   testbed: Testbed,
@@ -65,8 +79,21 @@ export async function runSituation(
   const scene = new SituationScene(testbed, situation.services);
   let needsRestart = true;
   try {
-    const outcome = await play(scene, situation, options);
-    await options.inspect?.(scene);
+    await situation.network?.(scene);
+    await scene.createPool();
+    const { cache = "keep", client: host } = situation;
+    const client = await Client.start(scene.lab, sampleOf(scene.vips), cache, host);
+    scene.onUndo(() => client.stop());
+
+    const endFault = scene.checkpoint();
+    const outcome = await play(scene, situation, client, options);
+    if (options.checker !== undefined && outcome.notServed === undefined) {
+      await client.stop();
+      await checkWord(options.checker, situation, async () => {
+        await endFault();
+        await testbed.untilSpeakersReady();
+      });
+    }
     const mayBeSplit = testbed.loadBalancer.rejoinsSlowly && situation.fault !== undefined;
     needsRestart = mayBeSplit || outcome.notServed !== undefined;
     return outcome;
@@ -87,18 +114,14 @@ export function expectRecovered({ notServed, unmet }: Outcome): void {
 async function play(
   scene: SituationScene,
   situation: Situation,
+  client: Client,
   options: RunOptions,
 ): Promise<Outcome> {
-  await situation.network?.(scene);
-  await scene.createPool();
-  const { cache = "keep", client: host } = situation;
-  const client = await Client.start(scene.lab, sampleOf(scene.vips), cache, host);
-  scene.onUndo(() => client.stop());
+  await situation.earlyFault?.(scene);
   scene.startClock();
   await scene.createServices();
   if (situation.fault) {
     await client.untilServed(SETUP_MS);
-    await eventually(async () => options.inspect?.(scene), { timeoutMs: SETUP_MS, what: "set-up" });
     scene.startClock();
   }
   const expectation = await situation.fault?.(scene, client);
@@ -109,8 +132,29 @@ async function play(
     eventually(async () => expectation?.(), { timeoutMs: options.budgetMs, what: "the wire" }),
   );
   const remainingMs = Math.max(0, Math.round(deadline - performance.now()));
-  const notServed = await failureOf(client.untilServed(remainingMs));
+  const notServed =
+    situation.clientFails === true ? undefined : await failureOf(client.untilServed(remainingMs));
   return { outageMs: client.outageMs(scene.clockStartMs), notServed, unmet };
+}
+
+async function checkWord(
+  checker: Checker,
+  situation: Situation,
+  endFault: () => Promise<void>,
+): Promise<void> {
+  const { client, findings, tolerated = [], toleratedOfNetwork = [] } = situation;
+  const lasting = [...FINDINGS_OF_TESTBED, ...toleratedOfNetwork];
+  const isServed = situation.clientFails !== true;
+  await checker.expectSettled({
+    client,
+    isServed,
+    findings,
+    tolerated: [...lasting, ...tolerated],
+  });
+  if (situation.fault === undefined && situation.earlyFault === undefined) return;
+
+  await endFault();
+  await checker.expectRecovered({ client, isServed: true, tolerated: lasting });
 }
 
 function sampleOf(vips: readonly string[]): string[] {

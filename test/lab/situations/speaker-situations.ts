@@ -48,6 +48,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "stuck-upgrade",
     title: "An upgrade is stuck, because the leader's new speaker doesn't start",
+    findings: ["warning NoSpeaker"],
     cache: "flush",
     fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
     watchSeconds: 12,
@@ -55,6 +56,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "speaker-removed",
     title: "A taint removes the leader's speaker for good, and its VIPs move",
+    findings: ["warning NoSpeaker"],
     cache: "flush",
     async fault(scene) {
       const leader = await scene.busiestNode();
@@ -95,6 +97,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "foreign-status",
     title: "A leftover ServiceL2Status names a node without a speaker",
+    tolerated: ["warning NoSpeaker"],
     services: { count: 1 },
     cache: "flush",
     fault: addForeignStatus,

@@ -14,6 +14,8 @@ export interface ServiceOptions {
   readonly ipv4Only?: boolean;
   /** What the VIPs start with. By default, they are in the nodes' subnets. */
   readonly prefixes?: { readonly ipv4: string; readonly ipv6: string };
+  /** The IPv4 address of each Service, instead of the three options above. */
+  readonly addresses?: readonly string[];
   /** More fields for the spec of each Service. */
   readonly spec?: object;
   /** The spec of the L2Advertisement, or that there is none. */
@@ -42,13 +44,18 @@ export class SituationScene {
   constructor(testbed: Testbed, options: ServiceOptions = {}) {
     this.testbed = testbed;
     this.lab = testbed.lab;
-    this.#options = options;
+    const { addresses } = options;
+    this.#options = addresses === undefined ? options : { ...options, ipv4Only: true };
     const id = testbed.nextSceneNumber();
-    const { count = 6, prefixes = { ipv4: `172.20.${id}.`, ipv6: `fd00:20::${id}:` } } = options;
+    const {
+      count = addresses?.length ?? 6,
+      prefixes = { ipv4: `172.20.${id}.`, ipv6: `fd00:20::${id}:` },
+    } = options;
     const numbers = Array.from({ length: count }, (_, index) => index + 1);
     const used = options.ipv4Only === true ? [prefixes.ipv4] : [prefixes.ipv4, prefixes.ipv6];
     this.services = numbers.map((number) => `scene${id}-${number}`);
-    this.vips = used.flatMap((prefix) => numbers.map((number) => `${prefix}${number}`));
+    this.vips =
+      addresses ?? used.flatMap((prefix) => numbers.map((number) => `${prefix}${number}`));
   }
 
   /** All hosts on the switch. */

@@ -30,6 +30,8 @@ export interface TestbedOptions {
   readonly name: string;
   readonly nodes: number;
   readonly loadBalancer: LoadBalancer;
+  /** More flags for kube-apiserver. */
+  readonly apiServerArgs?: readonly string[];
 }
 
 /** The Deployment on the host `backend`, which survives the faults of the nodes. */
@@ -55,8 +57,8 @@ export class Testbed {
     this.loadBalancer = loadBalancer;
   }
 
-  static async up({ name, nodes, loadBalancer }: TestbedOptions): Promise<Testbed> {
-    const lab = await Lab.up({ name, nodes, nodeGraceSeconds: 24 * 3600 });
+  static async up({ loadBalancer, ...options }: TestbedOptions): Promise<Testbed> {
+    const lab = await Lab.up({ ...options, nodeGraceSeconds: 24 * 3600 });
     const testbed = new Testbed(lab, loadBalancer);
     try {
       await testbed.#install();

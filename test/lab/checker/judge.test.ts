@@ -1,0 +1,99 @@
+import { describe, expect, test } from "vitest";
+import {
+  type Claim,
+  type Expected,
+  judgeTraffic,
+  judgeWord,
+  type Served,
+  type ServiceWord,
+  type Word,
+} from "./judge.ts";
+
+const WORKS: Claim = { state: "reachable", health: "works" };
+const DOWN: Claim = { state: "unreachable", health: "fails" };
+const REACHABLE = { status: "True", reason: "Reachable" };
+const ANNOUNCED = { status: "True", reason: "Announced" };
+const REFUSED = { status: "False", reason: "ConnectionRefused" };
+
+/** The word of all sources, if they agree. */
+function says(claim: Claim, condition: ServiceWord["condition"]): ServiceWord {
+  return {
+    service: "default/web",
+    targets: [{ host: "10.0.0.1", port: 80 }],
+    condition,
+    claims: { doctor: claim, page: claim },
+    isGreenOnPage: claim.health === "works",
+    awaitsTest: false,
+  };
+}
+
+function judge(word: ServiceWord, served: Served, expected: Expected = {}): string {
+  const results = new Map([[word.service, served]]);
+  return judgeWord({ services: [word], findings: [] }, results, expected).join("\n");
+}
+
+describe("the word about a Service", () => {
+  const healthy = says(WORKS, REACHABLE);
+  const down = says(DOWN, REFUSED);
+  const untested = says({ state: "untested", health: "notTested" }, ANNOUNCED);
+  const uncertain = says(
+    { state: "uncertain", health: "fails" },
+    { status: "Unknown", reason: "ConnectionTimeout" },
+  );
+
+  test.each<[string, ServiceWord, Served]>([
+    ["works", healthy, "all"],
+    ["is down", down, "none"],
+    ["is degraded", says({ state: "degraded", health: "fails" }, REFUSED), "some"],
+    ["is not tested, and works", untested, "all"],
+    ["is not tested, and fails", untested, "none"],
+    ["is uncertain, and works", uncertain, "all"],
+    ["is uncertain, and fails", uncertain, "none"],
+  ])("is right if it %s", (_, word, served) => {
+    expect(judge(word, served)).toBe("");
+  });
+
+  test.each<[string, ServiceWord, Served]>([
+    ["works according to the condition", { ...down, condition: REACHABLE }, "none"],
+    ["works according to the condition", { ...uncertain, condition: ANNOUNCED }, "none"],
+    ["works according to page", { ...down, claims: { doctor: DOWN, page: WORKS } }, "some"],
+    ["works according to its color", { ...untested, isGreenOnPage: true }, "none"],
+    ["down according to the condition", { ...healthy, condition: REFUSED }, "all"],
+    ["down according to doctor", { ...healthy, claims: { doctor: DOWN, page: WORKS } }, "all"],
+    ["page doesn't list", { ...healthy, claims: { doctor: WORKS, page: null } }, "all"],
+    ["has no condition", { ...healthy, condition: undefined }, "all"],
+    ["still awaits its test", { ...untested, awaitsTest: true }, "all"],
+  ])("is wrong: %s", (sentence, word, served) => {
+    expect(judge(word, served)).toContain(sentence);
+  });
+
+  test("doesn't count if the client sees something other than the test expects", () => {
+    expect(judge(down, "none", { isServed: true })).toMatch(/client fails on default\/web/);
+    expect(judge(healthy, "all", { isServed: false })).toMatch(/doesn't affect the client/);
+  });
+});
+
+describe("a warning NodeDown about node1", () => {
+  const subject = { kind: "Node", name: "node1" };
+  const word: Word = {
+    services: [],
+    findings: [{ severity: "warning", reason: "NodeDown", subject, message: "", nextStep: "" }],
+  };
+
+  test.each<[Expected, number]>([
+    [{ findings: ["warning NodeDown node1"] }, 0],
+    [{ findings: ["NodeDown"] }, 0],
+    [{ tolerated: ["warning NodeDown", "NoSpeaker"] }, 0],
+    [{}, 1],
+    [{ tolerated: ["error NodeDown", "NodeDown node2"] }, 1],
+    [{ findings: ["NodeDown", "NoSpeaker"] }, 1],
+  ])("against %j has %i faults", (expected, count) => {
+    expect(judgeWord(word, new Map(), expected)).toHaveLength(count);
+  });
+});
+
+test("a settled Herald neither writes nor reconnects", () => {
+  expect(judgeTraffic({ writes: [], connections: 1 })).toEqual([]);
+  expect(judgeTraffic({ writes: ["patch services"], connections: 0 })).toHaveLength(1);
+  expect(judgeTraffic({ writes: [], connections: 2 })).toHaveLength(1);
+});

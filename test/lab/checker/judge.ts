@@ -1,0 +1,158 @@
+/** Compares what Herald says with what a client sees. Pure: `checker.ts` collects the evidence. */
+import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
+
+/** What one command or the page says about a Service. */
+export type Claim = Pick<ServiceReport, "state" | "health">;
+
+/** All that Herald says about one Service. */
+export interface ServiceWord {
+  /** "namespace/name". */
+  readonly service: string;
+  /** Each TCP port on each of its IP addresses. */
+  readonly targets: readonly Target[];
+  /** The condition metallb.io/Announced. */
+  readonly condition?: { readonly status: string; readonly reason: string } | undefined;
+  /** By source, such as "doctor". Null if the source leaves the Service out. */
+  readonly claims: Readonly<Record<string, Claim | null>>;
+  readonly isGreenOnPage: boolean;
+  readonly awaitsTest: boolean;
+}
+
+export interface Target {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** All that Herald says at one moment. */
+export interface Word {
+  readonly services: readonly ServiceWord[];
+  /** The findings of `doctor`. */
+  readonly findings: readonly Problem[];
+}
+
+/** How many of the client's connections to a Service work. */
+export type Served = "all" | "some" | "none";
+
+/**
+ * A finding is written as "SEVERITY REASON SUBJECT", such as "warning NodeDown node1". Without the
+ * severity or the subject, any will do.
+ */
+export interface Expected {
+  /** Whether the client is served on all Services. If undefined, either will do. */
+  readonly isServed?: boolean;
+  /** The findings that `doctor` must have. */
+  readonly findings?: readonly string[] | undefined;
+  /** The findings that are true too, but can come and go. Any other is wrong. */
+  readonly tolerated?: readonly string[] | undefined;
+}
+
+/** What Herald has asked of the API server in the last `QUIET_MS`. */
+export interface Traffic {
+  /** One line for each write, without the renewals of the Lease. */
+  readonly writes: readonly string[];
+  readonly connections: number;
+}
+
+/** Longer than the pause between the writes of two programs that undo each other's work. */
+export const QUIET_MS = 4_000;
+/** An idle Herald opens none. The count includes kube-proxy, which can reconnect after a fault. */
+const MAX_CONNECTIONS = 1;
+
+/**
+ * What is false or missing in Herald's word, one sentence each. Empty if the word is right.
+ *
+ * @param served by "namespace/name"
+ */
+export function judgeWord(
+  word: Word,
+  served: ReadonlyMap<string, Served>,
+  expected: Expected,
+): string[] {
+  return [
+    ...judgeClient(served, expected),
+    ...word.services.flatMap((each) => judgeService(each, served.get(each.service) ?? "none")),
+    ...judgeFindings(word, expected),
+  ];
+}
+
+/** Empty if the traffic is that of an idle Herald, which writes nothing but its Lease. */
+export function judgeTraffic({ writes, connections }: Traffic): string[] {
+  const wrong: string[] = [];
+  if (writes.length > 0) {
+    wrong.push(`Herald still writes, ${writes.length} times: ${[...new Set(writes)].join(", ")}`);
+  }
+  if (connections > MAX_CONNECTIONS) {
+    wrong.push(`The nodes still connect to the API server, ${connections} times`);
+  }
+  return wrong;
+}
+
+function judgeClient(served: ReadonlyMap<string, Served>, { isServed }: Expected): string[] {
+  const failing = [...served].filter(([, share]) => share !== "all").map(([service]) => service);
+  if (isServed === true && failing.length > 0) return [`The client fails on ${failing.join(", ")}`];
+  if (isServed === false && failing.length === 0) return ["The fault doesn't affect the client"];
+  return [];
+}
+
+function judgeService(word: ServiceWord, served: Served): string[] {
+  const { service, condition, claims, awaitsTest } = word;
+  const silent = Object.keys(claims).filter((source) => claims[source] === null);
+  const wrong = silent.map((source) => `${source} doesn't list ${service}`);
+  if (awaitsTest) wrong.push(`${service} still awaits its test`);
+  if (condition === undefined && word.targets.length > 0) wrong.push(`${service} has no condition`);
+
+  const sayWorks = sourcesThatSayWorks(word);
+  if (served !== "all" && sayWorks.length > 0) {
+    wrong.push(`The client fails on ${service}, but it works according to ${sayWorks.join(", ")}`);
+  }
+  const sayDown = sourcesThatSayDown(word);
+  if (served === "all" && sayDown.length > 0) {
+    wrong.push(`${service} serves the client, but is down according to ${sayDown.join(", ")}`);
+  }
+  return wrong;
+}
+
+function sourcesThatSayWorks({ condition, claims, isGreenOnPage }: ServiceWord): string[] {
+  // With the reason Announced, the condition says that the Service isn't tested.
+  const isTestFailed = Object.values(claims).some((claim) => claim?.health === "fails");
+  const isGood = condition?.status === "True" && (condition.reason === "Reachable" || isTestFailed);
+  return [
+    ...(isGood ? ["the condition"] : []),
+    ...Object.keys(claims).filter((source) => claims[source]?.health === "works"),
+    ...(isGreenOnPage ? ["its color on the page"] : []),
+  ];
+}
+
+function sourcesThatSayDown({ condition, claims }: ServiceWord): string[] {
+  const withState = (...states: readonly Claim["state"][]): string[] =>
+    Object.entries(claims)
+      .filter(([, claim]) => claim !== null && states.includes(claim.state))
+      .map(([source]) => source);
+  // The condition is also False if only other clients fail. That needs an expected finding.
+  const isFalse = condition?.status === "False" && withState("degraded").length === 0;
+  return [
+    ...(isFalse ? [`the condition (${condition.reason})`] : []),
+    ...withState("unreachable", "pending"),
+  ];
+}
+
+function judgeFindings({ findings }: Word, expected: Expected): string[] {
+  const { findings: required = [], tolerated = [] } = expected;
+  const missing = required.filter((pattern) => !findings.some((each) => matches(each, pattern)));
+  const others = findings.filter(
+    (each) => ![...required, ...tolerated].some((pattern) => matches(each, pattern)),
+  );
+  return [
+    ...missing.map((pattern) => `doctor doesn't find "${pattern}"`),
+    ...others.map(
+      ({ severity, reason, subject, message }) =>
+        `doctor also finds "${severity} ${reason} ${subject.name}": ${message}`,
+    ),
+  ];
+}
+
+function matches({ severity, reason, subject }: Problem, pattern: string): boolean {
+  const endings = [reason, `${reason} ${subject.name}`];
+  return endings.some((ending) => pattern === ending || pattern === `${severity} ${ending}`);
+}

@@ -1,0 +1,151 @@
+/**
+ * Mistakes and faults that no load balancer can repair, or that only look like one. Herald must say
+ * what is true about them. The benchmark doesn't run these.
+ */
+import { test } from "vitest";
+import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { deployLocalApp, LOCAL_SERVICE } from "./network-situations.ts";
+import { EXCLUDE_LABEL } from "./node-situations.ts";
+import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
+import { nftSet } from "./scene/faults.ts";
+import { addAddresses } from "./scene/networks.ts";
+import type { SituationScene } from "./scene/scene.ts";
+import { expectRecovered, runSituation, type Situation } from "./situation.ts";
+import { NODES } from "./situations.ts";
+
+const BUDGET_MS = 40_000;
+const ONE_SERVICE = { count: 1, ipv4Only: true };
+const HTTP = { name: "http", port: 80, targetPort: 8080 };
+
+const MISTAKES: readonly Situation[] = [
+  {
+    name: "local-behind-firewall",
+    title: "A firewall on the node drops all traffic of a `Local` Service",
+    services: { ...ONE_SERVICE, spec: LOCAL_SERVICE },
+    network: (scene) => deployLocalApp(scene, "node1"),
+    async fault(scene) {
+      scene.onUndo(() => scene.shell("node1", "nft delete table inet mistake"));
+      await scene.shell(
+        "node1",
+        "nft add table inet mistake",
+        "nft add chain inet mistake rules '{ type filter hook forward priority -10; }'",
+        `nft add rule inet mistake rules ct original ip daddr ${scene.vips.join()} drop`,
+      );
+    },
+    clientFails: true,
+    findings: ["warning ConnectionTimeout"],
+  },
+  {
+    name: "old-machine",
+    title: "An application moves into the cluster, and its old machine still has the IP",
+    services: ONE_SERVICE,
+    earlyFault: (scene) => addAddresses(scene, { node: CONTROL_HOST, device: "eth0" }, scene.vips),
+    clientFails: true,
+    findings: ["error AddressConflict"],
+  },
+  {
+    name: "broadcast-address",
+    title: "A Service gets the broadcast address of the subnet",
+    services: { addresses: ["172.20.255.254", "172.20.255.255"] },
+    clientFails: true,
+    findings: ["error BroadcastAddress", "warning BroadcastAddressInPool"],
+  },
+  {
+    name: "unknown-port-name",
+    title: "The pods lack the named targetPort of one of two ports",
+    services: ONE_SERVICE,
+    fault: (scene) => setPorts(scene, [HTTP, { name: "https", port: 443, targetPort: "https" }]),
+    clientFails: true,
+    findings: ["error NoTargetPort"],
+  },
+  {
+    name: "metallb-crd",
+    title: "The targetPort is wrong, and MetalLB's CRD has no field for the test's result",
+    services: ONE_SERVICE,
+    earlyFault: useCrdOfMetalLb,
+    fault: (scene) => setPorts(scene, [{ ...HTTP, targetPort: 9 }]),
+    clientFails: true,
+  },
+  {
+    name: "own-address",
+    title: "The only IP of the pool is a node's own",
+    services: { addresses: ["172.20.0.11"] },
+    findings: ["warning NodeAddressInPool"],
+  },
+  {
+    name: "new-node-address",
+    title: "A node gets another IP address from DHCP",
+    services: { ipv4Only: true },
+    fault: (scene) => replaceAddress(scene, "node2", "172.20.0.52"),
+    findings: ["warning NodeUnreachable node2"],
+    tolerated: ["warning SpeakersUnreachable", "warning NoSpeaker"],
+  },
+  {
+    name: "remote-node",
+    title: "A control plane node is in another network, and reaches only the API server",
+    services: { count: 10, ipv4Only: true },
+    async earlyFault(scene) {
+      scene.onUndo(() => scene.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}-`]));
+      await scene.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}=`]);
+      const others = nftSet([...scene.nodesExcept("node1"), CLIENT]);
+      await scene.filter([
+        `iifname node1 oifname ${others} drop`,
+        `iifname ${others} oifname node1 drop`,
+      ]);
+    },
+    findings: ["warning NodeUnreachable node1"],
+    tolerated: ["warning SpeakersUnreachable"],
+  },
+];
+
+describeOnTestbed(
+  "Herald's word is true",
+  { name: "mistakes", nodes: NODES },
+  (testbed, checker) => {
+    for (const situation of MISTAKES) {
+      test(`${situation.name}: ${situation.title}`, async () => {
+        const options = { budgetMs: BUDGET_MS, checker: checker() };
+        expectRecovered(await runSituation(testbed(), situation, options));
+      });
+    }
+  },
+);
+
+async function setPorts(scene: SituationScene, ports: readonly object[]): Promise<void> {
+  const patch = (value: readonly object[]): Promise<string> => {
+    const change = JSON.stringify({ spec: { ports: value } });
+    return scene.lab.kubectl(["patch", "service", ...scene.services, "--type=merge", "-p", change]);
+  };
+  scene.onUndo(() => patch([HTTP]));
+  await patch(ports);
+}
+
+/** Removes Herald's additions from the CRD of ServiceL2Status. */
+async function useCrdOfMetalLb(scene: SituationScene): Promise<void> {
+  const patch = (operations: readonly object[]): Promise<string> =>
+    scene.lab.kubectl([
+      "patch",
+      "crd/servicel2statuses.metallb.io",
+      "--type=json",
+      `--patch=${JSON.stringify(operations)}`,
+    ]);
+  const { spec } = (await scene.lab.get("crd", "default", "servicel2statuses.metallb.io")) as {
+    spec: unknown;
+  };
+  scene.onUndo(() => patch([{ op: "replace", path: "/spec", value: spec }]));
+  const fields = "/spec/versions/0/schema/openAPIV3Schema/properties/status/properties";
+  await patch(
+    ["since", "reason", "mac", "test"].map((name) => ({ op: "remove", path: `${fields}/${name}` })),
+  );
+}
+
+/** The node keeps its routes, because it never lacks an address in the subnet. */
+async function replaceAddress(scene: SituationScene, node: string, next: string): Promise<void> {
+  const replace = (from: string, to: string): Promise<void> =>
+    scene.shell(node, `ip addr add ${to}/16 dev eth0`, `ip addr del ${from}/16 dev eth0`);
+  const own = scene.testbed.addressOf(node);
+  await scene.sysctl(node, "net.ipv4.conf.eth0.promote_secondaries", 1);
+  scene.onUndo(() => replace(next, own));
+  await replace(own, next);
+}
