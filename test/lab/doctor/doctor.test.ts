@@ -272,8 +272,8 @@ describeOnLab(
         const { findings } = await checker.expectSettled({
           isServed: false,
           findings: ["error SomeConnectionsFail spread"],
-          // Their only pod can be on another node than their leader.
-          tolerated: ["warning ConnectionTimeout"],
+          // The fault affects the other Services too, depending on where their pods are.
+          tolerated: ["error SomeConnectionsFail", "warning ConnectionTimeout"],
         });
         expect(findings[0]?.nextStep).toMatch(/#only-some-/);
         await testEndsWith(lab(), "spread", 1, /Only \d+ of 32 connections from node\d/);
