@@ -32,7 +32,12 @@ const OPTIONS = {
   // Kubernetes itself must not be the first to take the pod of a dead node out of its Service.
   nodeGraceSeconds: 600,
   herald: false,
-  prepare: (lab: Lab) => lab.apply(app({ name: "web", replicas: 3 })),
+  prepare: async (lab: Lab) => {
+    // A new Node has the taint not-ready for a moment, and would get no pod.
+    const taints = ["get", "nodes", "--output=jsonpath={.items[*].spec.taints}"];
+    await until("no taints", async () => assert.equal(await lab.kubectl(taints), ""));
+    await lab.apply(app({ name: "web", replicas: 3 }));
+  },
 } as const;
 
 describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
@@ -120,6 +125,10 @@ describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
     await helm(["uninstall", "herald"]);
     await until("no pods", async () => assert.equal(await read(["pods"], ".items[*]"), ""));
     expect(await read(BOTH, ".items[*]['metadata.uid','spec']")).toBe(before);
+    const statuses = "configurationstates,servicel2statuses,speakerstatuses";
+    await until("no status that MetalLB could find", async () =>
+      assert.equal(await read([statuses], ".items[*].metadata.name"), ""),
+    );
   });
 
   test("as Argo CD applies it under MetalLB's name, takes over no one's pool", async () => {
