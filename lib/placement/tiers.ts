@@ -21,9 +21,8 @@ export interface Sharer {
  * can't draw the IP away from the Services that were there before.
  */
 export function tiersOf(nodes: Iterable<string>, sharers: readonly Sharer[]): Map<string, number> {
-  const byAge = sharers.toSorted((a, b) => compareText(a.seniority ?? "", b.seniority ?? ""));
   let tiers = [[...new Set(nodes)]];
-  for (const { nodes: serving } of byAge) {
+  for (const { nodes: serving } of byAge(sharers)) {
     tiers = tiers
       .flatMap((tier) => [
         tier.filter((node) => serving.has(node)),
@@ -32,4 +31,9 @@ export function tiersOf(nodes: Iterable<string>, sharers: readonly Sharer[]): Ma
       .filter((tier) => tier.length > 0);
   }
   return new Map(tiers.flatMap((tier, index) => tier.map((node) => [node, index] as const)));
+}
+
+/** The oldest Service first. */
+export function byAge(sharers: readonly Sharer[]): Sharer[] {
+  return sharers.toSorted((a, b) => compareText(a.seniority ?? "", b.seniority ?? ""));
 }

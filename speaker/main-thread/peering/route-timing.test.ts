@@ -62,7 +62,7 @@ function service(port: number, policy: "Local" | "Cluster", ...nodes: string[]):
 
 const GIT = service(22, "Cluster", "node3");
 const PREFERRED = { localPref: 0, asPathPrepend: 0 };
-const BACKUP = { localPref: 9, asPathPrepend: 11 };
+const BACKUP = { localPref: 5, asPathPrepend: 15 };
 
 test("doesn't count terminating pods while others on this node are ready", async () => {
   const speaker = new Speaker({ weightByPods: true });
@@ -82,15 +82,34 @@ test.each([
   [
     "serves neither",
     [GIT, service(25, "Local", "node2"), service(80, "Local", "node3")],
-    { localPref: 8, asPathPrepend: 12 },
+    { localPref: 3, asPathPrepend: 17 },
   ],
 ])("ranks the route to a shared IP from a node that %s", (_, services, attributes) => {
   expect(new Speaker().routes(...services)).toMatchObject([attributes]);
 });
 
+test("while kube-proxy lacks a newcomer, the older Service's nodes keep the better route", () => {
+  const newcomer = service(80, "Local", "node1", "node2", "node3");
+  const slow = new Speaker();
+  const older = service(25, "Local", "node1", "node2");
+  slow.routes(older);
+  slow.missingRules.add(80);
+  const [withOlder] = slow.routes(older, newcomer);
+  const [without] = new Speaker().routes(service(25, "Local", "node2", "node3"), newcomer);
+  expect(withOlder?.asPathPrepend).toBeLessThan(without?.asPathPrepend ?? 0);
+  expect(withOlder?.localPref).toBeGreaterThan(without?.localPref ?? Infinity);
+});
+
+test("the weight of a shared IP doesn't depend on the order of its Services", () => {
+  const services = [GIT, service(80, "Local", "node1")];
+  for (const order of [services, services.toReversed()]) {
+    expect(new Speaker({ weightByPods: true }).routes(...order)).toMatchObject([{ pods: 3 }]);
+  }
+});
+
 test("a backup route loses to a low local preference too", () => {
   const routes = new Speaker({ localPref: 5 }).routes(GIT, service(80, "Local", "node2"));
-  expect(routes).toMatchObject([{ localPref: 4 }]);
+  expect(routes).toMatchObject([{ localPref: 1 }]);
 });
 
 test("an aggregate stays as it is, because other VIPs depend on it", () => {
