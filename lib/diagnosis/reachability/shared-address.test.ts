@@ -7,6 +7,7 @@ import {
   reportsDown,
   resource,
   service,
+  session,
   snapshotWith,
 } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
@@ -62,4 +63,21 @@ test("a Service whose only node is down isn't told to put its pods together", ()
   const speakerStatuses = [reportsDown("node2", "node1"), reportsDown("node3", "node1")];
   const reasons = reasonsWith(["node2"], { ...ledBy("node2"), speakerStatuses });
   expect(reasons).toEqual(["NoReadyEndpoint", "served"]);
+});
+
+test("with BGP, a dual-stack Service also fails if it shares only its second IP", () => {
+  const ingress = [{ ip: "fd00::1" }, { ip: "10.0.0.1" }];
+  const addressFamilies = [
+    { family: "IPv4", nextHop: "10.0.0.11" },
+    { family: "IPv6", nextHop: "fd00::11" },
+  ];
+  const reasons = reasonsWith(["node2"], {
+    ...overBgp(["node2"]),
+    pools: [resource("pool", { addresses: ["10.0.0.0/24", "fd00::/120"] })],
+    services: [local("mail"), { ...local("web"), status: { loadBalancer: { ingress } } }],
+    bgpSessions: ["node1", "node2"].map((node) =>
+      session(node, "Established", "", { addressFamilies }),
+    ),
+  });
+  expect(reasons).toEqual(["served", "NoPodOnLeader"]);
 });

@@ -5,7 +5,7 @@ import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { listOf } from "../wording.ts";
 import { sentRoutes } from "./bgp.ts";
 import { type Unreachable, unreachable } from "./result.ts";
-import { addressesOf, type ServiceState } from "./service-state.ts";
+import type { ServiceState } from "./service-state.ts";
 
 /** Undefined if the nodes that get the IP's traffic have a pod of the Service. */
 export function explainSharedAddress(
@@ -13,11 +13,15 @@ export function explainSharedAddress(
   cluster: ClusterInfo,
 ): Unreachable | undefined {
   if (!info.localTraffic || !info.sharesAddress || !serving.any) return undefined;
-  const paths = [leader === undefined ? [] : [leader.node], preferredByRouters(info, cluster)];
-  const used = paths.filter((nodes) => nodes.length > 0);
+  const paths = info.ingress
+    .flatMap((ip) => [
+      { ip, nodes: leader === undefined ? [] : [leader.node] },
+      { ip, nodes: preferredByRouters(ip, cluster) },
+    ])
+    .filter(({ nodes }) => nodes.length > 0);
   const hasPod = (node: string): boolean => serving.nodes.has(node) || serving.ending.has(node);
-  const failing = used.filter((nodes) => !nodes.some(hasPod));
-  const node = failing[0]?.[0];
+  const failing = paths.filter(({ nodes }) => !nodes.some(hasPod));
+  const { ip, nodes: [node] = [] } = failing[0] ?? {};
   if (node === undefined) return undefined;
   const homes = [...serving.nodes.keys()].toSorted();
   if (homes.length > 0 && homes.every((home) => cluster.parts.notReady.has(home))) {
@@ -26,19 +30,19 @@ export function explainSharedAddress(
   }
   const fault = unreachable(
     "NoPodOnLeader",
-    `${node} gets the traffic of ${addressesOf(info)} for the other Services on it, but has no ` +
-      "ready pod of this Service, whose externalTrafficPolicy is Local.",
+    `${node} gets the traffic of the shared IP ${ip}, but has no ready pod of this Service, ` +
+      "whose externalTrafficPolicy is Local.",
     `Run a pod of this Service on ${node}: use a DaemonSet, or a podAffinity to the pods of the ` +
       "other Services. Or set the policy to Cluster, which hides the client's IP address.",
   );
-  return { ...fault, extent: failing.length < used.length ? "degraded" : undefined };
+  return { ...fault, extent: failing.length < paths.length ? "degraded" : undefined };
 }
 
-/** The nodes with the best BGP routes to the Service's IP. The other nodes send backup routes. */
-function preferredByRouters({ ingress }: ServiceState["info"], cluster: ClusterInfo): string[] {
+/** The nodes with the best BGP routes to the IP. The other nodes send backup routes. */
+function preferredByRouters(ip: string | undefined, cluster: ClusterInfo): string[] {
   const { localSharers, notReady } = cluster.parts;
-  const sharers = (localSharers.get(ingress[0] ?? "") ?? []).map(({ info, routes }) => {
-    const senders = sentRoutes(routes, ingress, cluster).map(({ node }) => node);
+  const sharers = (localSharers.get(ip ?? "") ?? []).map(({ info, routes }) => {
+    const senders = sentRoutes(routes, [ip], cluster).map(({ node }) => node);
     return {
       seniority: info.seniority,
       nodes: new Set(senders.filter((node) => !notReady.has(node))),
