@@ -3,6 +3,7 @@
  * secret: no password, no annotation that Herald doesn't read, and no environment or arguments of
  * other programs. Its diagnosis is the same as that of the whole snapshot.
  */
+import { ALLOW_SHARED_IP } from "../../lib/config/annotations.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import {
   type CoreEvent,
@@ -11,6 +12,7 @@ import {
   type KubeObject,
   type Node,
   type Pod,
+  type Service,
 } from "../../lib/kube/objects.ts";
 import { stripMetadata } from "../../lib/kube/strip.ts";
 import { isSliceOfAny } from "../../lib/placement/object-info.ts";
@@ -20,13 +22,15 @@ import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 const REMOVED = "(removed)";
 /** The containers of Herald's pods that run Herald. */
 const OWN_CONTAINERS = new Set(["controller", "speaker"]);
-/** Names of the chart's workloads, and of their ReplicaSets and pods, even deleted ones. */
-const OWN_WORKLOADS = /herald.*-(controller|speaker)(-|$)/;
+/** Usual names of the chart's workloads, and of their ReplicaSets and pods, even deleted ones. */
+const OWN_WORKLOADS = /(^|-)herald-(controller|speaker)(-|$)/;
 
 export function shareableSnapshot(snapshot: Snapshot): Snapshot {
-  const services = snapshot.services
-    .filter(({ spec }) => spec.type === "LoadBalancer" || spec.externalIPs !== undefined)
-    .map(withStrippedMetadata);
+  const services = withAliasesForSharingKeys(
+    snapshot.services
+      .filter(({ spec }) => spec.type === "LoadBalancer" || spec.externalIPs !== undefined)
+      .map(withStrippedMetadata),
+  );
   const keys = new Set(services.map(keyOf));
   const clean = <T extends KubeObject>(objects: readonly T[]): T[] =>
     objects.map(withStrippedMetadata);
@@ -63,6 +67,21 @@ export function shareableEvents(events: readonly CoreEvent[], snapshot: Snapshot
 
 function withStrippedMetadata<T extends KubeObject>(object: T): T {
   return { ...object, metadata: stripMetadata(object.metadata) };
+}
+
+/** Whoever knows a sharing key can put a Service on that IP. Equal keys get the same alias. */
+function withAliasesForSharingKeys(services: readonly Service[]): Service[] {
+  const aliases = new Map([["", ""]]);
+  const hide = ([name, value]: [string, string]): [string, string] => {
+    if (!name.endsWith(`/${ALLOW_SHARED_IP}`)) return [name, value];
+    const alias = aliases.get(value) ?? `key-${aliases.size}`;
+    aliases.set(value, alias);
+    return [name, alias];
+  };
+  return services.map(({ metadata, ...rest }) => {
+    const annotations = Object.fromEntries(Object.entries(metadata.annotations ?? {}).map(hide));
+    return { ...rest, metadata: { ...metadata, annotations } };
+  });
 }
 
 function withoutPassword(peer: CustomResource): CustomResource {

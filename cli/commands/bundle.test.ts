@@ -78,7 +78,7 @@ function cluster(): Snapshot {
   ];
   const lists = snapshotWith({
     services: [
-      service("web", "10.0.0.1", { annotations: { "metallb.io/allow-shared-ip": "key" } }),
+      service("web", "10.0.0.1", { annotations: { "metallb.io/allow-shared-ip": SECRET } }),
       service("internal", undefined, { type: "ClusterIP", labels: { note: SECRET } }),
     ],
     endpointSlices: [endpoints("web", "node1"), endpoints(SECRET, "node1")],
@@ -141,6 +141,7 @@ describe("kubectl herald bundle", () => {
     ["Pod", "metallb-herald-speaker-gone1", true],
     ["DaemonSet", "herald-speaker", true],
     ["Pod", "ingress-nginx-controller-node1", false],
+    ["Pod", "herald-ingress-nginx-controller-5d8f-abcde", false],
     ["ReplicaSet", "ingress-nginx-controller-5d8f", false],
   ])("contains the events about the %s %s in Herald's namespace: %s", (kind, name, isShared) => {
     const event = {

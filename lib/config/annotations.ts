@@ -14,7 +14,7 @@ export const ADDRESS_POOL = "address-pool";
 /** One address, or one per family, separated by commas. */
 export const LOAD_BALANCER_IPS = "loadBalancerIPs";
 /** Sharing key: Services with equal keys may share an address. */
-const ALLOW_SHARED_IP = "allow-shared-ip";
+export const ALLOW_SHARED_IP = "allow-shared-ip";
 /** Layer 2: the preferred leader for the Service. It overrides an L2Advertisement's preferences. */
 export const PREFERRED_NODE = `${ANNOTATION_PREFIX}preferred-node`;
 /** The controller writes the name of the address's pool here. */
