@@ -94,6 +94,15 @@ test("follows a floating IP, and ignores the VIPs on the interface of IPVS", () 
   expect(warnings.reported()).toEqual([]);
 });
 
+test.each([
+  [{}, ["NodeAddressInPool 10.0.0.241"]],
+  [{ ipAddressPools: ["b"] }, []],
+])("with a VIP on lo and the L2Advertisement %j, reports %j", (advertisement, expected) => {
+  const warnings = subject({ advertisement });
+  warnings.setInterfaces({ ...link("lo", "127.0.0.1/8", "10.0.0.241/32"), usable: false });
+  expect(warnings.reported()).toEqual(expected);
+});
+
 test.each<[string, Setup, string[]]>([
   ["10.0.0.5/24", {}, ["BroadcastAddressInPool 10.0.0.255"]],
   ["10.0.0.5/24", { pool: { avoidBuggyIPs: true } }, []],

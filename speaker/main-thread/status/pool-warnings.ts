@@ -14,6 +14,7 @@ import {
   formatIpAddress,
   type IpFamily,
   type IpRange,
+  isIpv6,
   parseCidr,
   parseIpAddress,
   rangeContains,
@@ -63,6 +64,8 @@ export class PoolWarnings {
   #config: Config | undefined;
   /** Those that can announce. */
   #interfaces: readonly NetworkInterface[] = [];
+  /** The addresses on the loopback interface, for which Linux answers ARP on all others too. */
+  #onLoopback: readonly string[] = [];
   #warnings: readonly PoolWarning[] = [];
   #recordedAt: number | undefined;
 
@@ -73,8 +76,11 @@ export class PoolWarnings {
   onThreadMessage(message: FromPacketThread): void {
     if (message.kind !== "started" && message.kind !== "interfaces") return;
     const usable = message.interfaces.filter((each) => each.usable && each.isHostOnly !== true);
-    if (isDeepStrictEqual(usable, this.#interfaces)) return;
+    const { addresses = [] } = message.interfaces.find(({ name }) => name === "lo") ?? {};
+    const onLoopback = addresses.map(({ address }) => address).filter((each) => !isIpv6(each));
+    if (isDeepStrictEqual([usable, onLoopback], [this.#interfaces, this.#onLoopback])) return;
     this.#interfaces = usable;
+    this.#onLoopback = onLoopback;
     if (this.#config !== undefined) this.checkPools(this.#config);
   }
 
@@ -109,8 +115,11 @@ export class PoolWarnings {
     const configured = this.#interfaces.flatMap(({ addresses = [] }) => addresses);
     const own = [...listed, ...configured].map(({ address }) => address);
     const subnets = this.#interfaces.flatMap(subnetsOf);
+    const isLayer2 = ({ pool }: PoolWarning): boolean =>
+      config.l2Advertisements.some(({ pools }) => pools.includes(pool));
     return [
       ...poolsWith(own, config.pools, "NodeAddressInPool"),
+      ...poolsWith(this.#onLoopback, config.pools, "NodeAddressInPool").filter(isLayer2),
       ...poolsWith(this.#gateways(), config.pools, "GatewayInPool"),
       ...poolsWithBroadcast(subnets, config.pools),
       ...poolsOutsideNetworks(config, this.#interfaces),
