@@ -171,7 +171,9 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
   }
   if (details.lostPods !== undefined) blocks.push(field("Pods:", WHY_PODS_STAY));
   if (tcpPort !== undefined) {
-    blocks.push(command(`nc -vz ${addresses[0] ?? ""} ${tcpPort}`, labelOf("Try it:")));
+    for (const [index, address] of addresses.entries()) {
+      blocks.push(command(`nc -vz ${address} ${tcpPort}`, labelOf(index === 0 ? "Try it:" : "")));
+    }
     const ping = details.answersPing
       ? "The leader answers ping, even if the pods don't work."
       : "VIPs usually don't answer ping.";
