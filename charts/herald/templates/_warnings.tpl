@@ -37,7 +37,7 @@ Warning: Prometheus scrapes every metric twice. Set prometheus.podMonitor.enable
 {{- $values := index $.Values $component }}
 {{- with include "herald.limitBelow" (list $values "memory" "128Mi") }}
 
-Warning: {{ $component }}.resources.limits.memory is {{ . }}. Herald needs more memory than MetalLB, so the {{ $component }} can be OOM-killed as your cluster grows. Raise the limit to 200Mi.
+Warning: {{ $component }}.resources.limits.memory is {{ . }}. Herald's {{ $component }} needs more memory than MetalLB's, and can be OOM-killed as your cluster grows. Raise the limit to 200Mi.
 {{- end }}
 {{- with include "herald.limitBelow" (list $values "cpu" "100m") }}
 
