@@ -11,6 +11,7 @@ import {
   snapshotWith,
 } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
+import { serviceReport } from "../reports/service-report.ts";
 import { viewOf } from "../view/cluster-view.ts";
 import { reachabilityOf } from "./reachability.ts";
 
@@ -80,4 +81,20 @@ test("with BGP, a dual-stack Service also fails if it shares only its second IP"
     ),
   });
   expect(reasons).toEqual(["served", "NoPodOnLeader"]);
+});
+
+test("a new Service whose only node is down isn't called starting", () => {
+  const { at } = snapshotWith();
+  const mail = local("mail");
+  const view = viewOf(
+    snapshotWith({
+      services: [{ ...mail, metadata: { ...mail.metadata, creationTimestamp: at } }, local("web")],
+      endpointSlices: [endpoints("mail", "node1"), endpoints("web", "node2")],
+      speakerStatuses: [reportsDown("node2", "node1"), reportsDown("node3", "node1")],
+      ...ledBy("node2"),
+    }),
+  );
+  const entry = view.services.get("default/mail");
+  expect.assert(entry !== undefined);
+  expect(serviceReport(entry, view).state).toBe("unreachable");
 });

@@ -136,9 +136,9 @@ function withProblem(state: State["state"], explanation: Explanation): State {
   return { state, summary: message, problem };
 }
 
-function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: ClusterView): boolean {
-  const { creationTimestamp } = object.metadata;
-  if (creationTimestamp === undefined) return false;
+function isStarting(reason: string, entry: ServiceEntry, { snapshot }: ClusterView): boolean {
+  const { creationTimestamp } = entry.object.metadata;
+  if (creationTimestamp === undefined || entry.serving.any) return false;
   const ageMs = Date.parse(snapshot.at) - Date.parse(creationTimestamp);
   const isNew = ageMs >= 0 && ageMs < PODS_START_MS;
   return isNew && (reason === "NoPods" || reason === "NoReadyEndpoint");
