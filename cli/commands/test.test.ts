@@ -6,7 +6,8 @@ import {
   pod,
   service,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
-import type { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
 
@@ -41,6 +42,15 @@ describe("kubectl herald test", () => {
         "s",
       ),
     );
+  });
+
+  test("goes on if a status is deleted in the meantime", async () => {
+    const client = new FakeKubeClient();
+    const error = new KubeError({ code: 404, reason: "NotFound", message: "not found" });
+    client.failNext({ verb: "patch", error });
+    const { out, err } = await herald("test web", {}, { client });
+    expect(err).toBe("");
+    expect(out).toContain("default/web");
   });
 
   test("says why clients fail, and ends with 1", async () => {

@@ -12,6 +12,7 @@ import { type Finding, findingsOf } from "../../lib/diagnosis/summary/findings.t
 import { countStates } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView, ServiceEntry } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { isNotFound } from "../../lib/kube/client.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus, type LeaderStatus } from "../../lib/status/parse-statuses.ts";
@@ -132,12 +133,13 @@ async function testAgain(
   const isOfLeader = ({ service, node }: LeaderStatus): boolean => leaders.get(service) === node;
   const tested = l2Statuses.filter((object) => isOfLeader(leaderStatus(object)));
   for (const { metadata } of tested) {
-    await client.patch(
-      serviceL2Statuses,
-      { namespace, name: metadata.name },
-      { status: { test: null } },
-      { subresource: "status" },
-    );
+    const name = { namespace, name: metadata.name };
+    await client
+      .patch(serviceL2Statuses, name, { status: { test: null } }, { subresource: "status" })
+      .catch((error: unknown) => {
+        // A speaker deletes its status when the VIP moves.
+        if (!isNotFound(error)) throw error;
+      });
   }
   const mostPorts = Math.max(1, ...testable.map(({ tcpPorts }) => tcpPorts.length));
   const timeoutMs = Math.min(
