@@ -92,7 +92,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "vip-on-all-nodes",
     title: "A new `Local` Service whose VIP is also configured on all nodes",
-    findings: ["error UnexpectedARPReply"],
+    findings: ["error UnexpectedARPReply", "warning NodeAddressInPool"],
     services: { count: 1, spec: LOCAL_SERVICE },
     async network(scene) {
       await addVipsToAllNodes(scene);
@@ -106,7 +106,8 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     name: "ipvs",
     title: "A node loses power, with IPVS without `strictARP` (imitated)",
     findings: ["warning NodeDown"],
-    toleratedOfNetwork: ["warning UnexpectedARPReply"],
+    // The imitation has the VIPs on lo. Herald doesn't warn about those on kube-ipvs0.
+    toleratedOfNetwork: ["warning UnexpectedARPReply", "warning NodeAddressInPool"],
     services: { ipv4Only: true },
     network: addVipsToAllNodes,
     async fault(scene) {
