@@ -234,7 +234,11 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await untilForwards("node2", "node1");
     const conversations = await talk(CLUSTER);
     const before = await forwardedPackets();
-    await run("node1", CLUSTER.map((address) => `conntrack -D -d ${address}`).join("; "));
+    // conntrack fails if an entry expires while it deletes them, as a closed one can.
+    const forget = CLUSTER.map(
+      (address) => `conntrack -D -p tcp --state ESTABLISHED -d ${address}`,
+    );
+    await run("node1", forget.join("; "));
     await conversations.expectReset();
     // A few packets per connection, three times each. In a loop, the TTL would allow 64 times.
     const forwarded = (await forwardedPackets()) - before;
