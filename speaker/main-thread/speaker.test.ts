@@ -149,7 +149,7 @@ describe("Speaker", () => {
     addService(api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     await clock.advance(1_000);
     const said = [1, 2, 3].map(() => ({
-      msg: "No L2Advertisement includes the pool and the labels of this Service. Create one",
+      msg: "This Service isn't announced in layer 2, because no L2Advertisement includes it",
       key: "default/svc2",
       reason: "noMatchingAdvertisement",
     }));

@@ -329,7 +329,7 @@ const WITHDRAWN: Readonly<Record<WithdrawReason, string>> = {
   ipNotAllowed: "No pool contains all addresses of this Service",
   noEndpoints: "No node announces this Service, because it has no ready pod",
   noMatchingAdvertisement:
-    "No L2Advertisement includes the pool and the labels of this Service. Create one",
+    "This Service isn't announced in layer 2, because no L2Advertisement includes it",
   sharedIPWithServiceSelector:
     "This Service can share its address, " +
     "which doesn't work with serviceSelectors in the L2Advertisement",
