@@ -71,6 +71,7 @@ function withStrippedMetadata<T extends KubeObject>(object: T): T {
 
 /** Whoever knows a sharing key can put a Service on that IP. Equal keys get the same alias. */
 function withAliasesForSharingKeys(services: readonly Service[]): Service[] {
+  // An empty key means that the Service doesn't share, so it stays empty.
   const aliases = new Map([["", ""]]);
   const hide = ([name, value]: [string, string]): [string, string] => {
     if (!name.endsWith(`/${ALLOW_SHARED_IP}`)) return [name, value];

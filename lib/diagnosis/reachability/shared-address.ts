@@ -21,8 +21,9 @@ export function explainSharedAddress(
     .filter(({ nodes }) => nodes.length > 0);
   const hasPod = (node: string): boolean => serving.nodes.has(node) || serving.ending.has(node);
   const failing = paths.filter(({ nodes }) => !nodes.some(hasPod));
-  const { ip, nodes: [node] = [] } = failing[0] ?? {};
-  if (node === undefined) return undefined;
+  const [first] = failing;
+  if (first === undefined) return undefined;
+  const [node] = first.nodes;
   const homes = [...serving.nodes.keys()].toSorted();
   if (homes.length > 0 && homes.every((home) => cluster.parts.notReady.has(home))) {
     const message = `The Service has pods only on nodes that are down: ${listOf(homes)}.`;
@@ -30,8 +31,8 @@ export function explainSharedAddress(
   }
   const fault = unreachable(
     "NoPodOnLeader",
-    `${node} gets the traffic of the shared IP ${ip}, but has no ready pod of this Service, ` +
-      "whose externalTrafficPolicy is Local.",
+    `${node} gets the traffic of the shared IP ${first.ip}, but has no ready pod of this ` +
+      "Service, whose externalTrafficPolicy is Local.",
     `Run a pod of this Service on ${node}: use a DaemonSet, or a podAffinity to the pods of the ` +
       "other Services. Or set the policy to Cluster, which hides the client's IP address.",
   );

@@ -119,7 +119,8 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     await untilAnswerFrom(lab(), ON_LINK[0], "node3");
     await untilServed("ingress", ON_LINK);
     await untilOldPodIsGone("ingress");
-    // In Git's own update, kube-proxy sends its UDP flow to the old pod until that has ended.
+    // Git's client stops before Git's update. conntrack keeps its UDP flow on the old pod, so it
+    // would lose packets when that pod ends, with any load balancer.
     assert.equal((await git.stop()).failedSince("udp", since), 0);
 
     await runOn("git", "node1");
