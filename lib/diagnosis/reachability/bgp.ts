@@ -123,7 +123,7 @@ export function fixForSession(session: SessionStatus | undefined): string | unde
 }
 
 export function listSessions(namespace: string): string {
-  return `kubectl get bgpsessionstates --namespace ${namespace}`;
+  return `kubectl get bgpsessionstates.metallb.io --namespace ${namespace}`;
 }
 
 function explainDown(
