@@ -66,7 +66,7 @@ test("backs off while another program keeps deleting the Secret", async () => {
   const client = new FakeKubeClient();
   const name = { namespace: "metallb-system", name: "c" };
   const { webhooks } = start({ client });
-  await expect.poll(() => webhooks.port, { timeout: 20_000 }).toBeDefined();
+  await expect.poll(() => webhooks.port).toBeDefined();
   for (let second = 0; second < 600; second++) {
     if (client.peek(secrets, name) !== undefined) client.remove(secrets, name);
     await clock.advance(1_000);
@@ -79,7 +79,7 @@ test("reports a conflict that never ends, and backs off", async () => {
   const error = new KubeError({ code: 409, reason: "Conflict", message: "house rule" });
   client.failNext({ verb: "create", times: 10_000, error });
   const { webhooks, warnings } = start({ client });
-  await expect.poll(() => webhooks.port, { timeout: 20_000 }).toBeDefined();
+  await expect.poll(() => webhooks.port).toBeDefined();
   await clock.advance(600_000);
   expect(warnings).toEqual([["webhooksDelayed", expect.anything()]]);
   expect(client.calls.filter(({ verb }) => verb === "create").length).toBeLessThan(200);

@@ -224,7 +224,7 @@ describe.skipIf(found.kind === "missing")(
       expect(
         await apply("Community", "b", { communities: [{ name: "x", value: "1:1" }] }),
       ).toMatchObject(warned('duplicate definition of community "x"'));
-    }, 120_000);
+    });
 
     test("check peers against the existing nodes, in both versions", async () => {
       await client.create(nodes, { metadata: { name: "n1", labels: { zone: "a" } } });
@@ -242,7 +242,7 @@ describe.skipIf(found.kind === "missing")(
         code: 0,
         stderr: expect.stringContaining("spec.disableMP is deprecated"),
       });
-    }, 120_000);
+    });
 
     test("keep a BFD profile that is in use", async () => {
       expect(await apply("BFDProfile", "fast", { receiveInterval: 50 })).toMatchObject(taken);
@@ -258,7 +258,7 @@ describe.skipIf(found.kind === "missing")(
       expect(
         await server.kubectl(["delete", "bfdprofiles", "fast", "-n", namespace]),
       ).toMatchObject(taken);
-    }, 120_000);
+    });
 
     test("are the same from another replica", async () => {
       await register(1);
@@ -268,6 +268,6 @@ describe.skipIf(found.kind === "missing")(
       expect(await apply("IPAddressPool", "z", { addresses: ["10.0.0.0/25"] })).toMatchObject(
         warned("overlaps"),
       );
-    }, 180_000);
+    });
   },
 );
