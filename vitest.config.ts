@@ -64,7 +64,7 @@ const WITHOUT_CLUSTER = {
 };
 // These tests have their own, shorter timeouts.
 const ON_CLUSTER = { env, testTimeout: 900_000, hookTimeout: 600_000 };
-// Lab tests mostly wait. Three labs and the project `situations` use two cores well.
+// Three labs keep two cores busy, so more would only slow each other down.
 const ON_LAB = { ...ON_CLUSTER, maxWorkers: 3 };
 // All files share one cluster.
 const ON_KIND = { ...ON_CLUSTER, maxWorkers: 1, globalSetup: "test/kind/global-setup.ts" };

@@ -149,6 +149,22 @@ test("a global setup that throws, or a test that skips itself, fails only its ow
   expect(summary).toMatch(/^situations: passed/m);
 });
 
+test("a part runs alone, keeps what other parts recorded, and lists its slowest files", () => {
+  const { status, stdout, checkout } = run("scripts/test e2e rights", {
+    "test-results/audit/requests": "of kind",
+  });
+  expect(status).toBe(0);
+  expect(stdout.match(/^\S+(?=: passed)/gm)).toEqual(["setup", "build", "rights"]);
+  expect(stdout).toMatch(/^Slowest files\n +\d+ s {2}test\/rights-of-run.test.ts$/m);
+  expect(readFileSync(join(checkout, "test-results/audit/requests"), "utf8")).toBe("of kind");
+});
+
+test("an unknown part fails the command, which lists the parts", () => {
+  const { status, stdout } = run("scripts/test main lab 2>&1", {});
+  expect(status).toBe(2);
+  expect(stdout).toContain("unit lab-main simulation");
+});
+
 test("make soak gives all parts a new seed, and says how to repeat a failure", () => {
   const { status, stdout } = run("make soak", {
     "lib/property.test.ts": `import "fast-check";${PASSES}`,

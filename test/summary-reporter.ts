@@ -1,3 +1,4 @@
+import { appendFileSync } from "node:fs";
 import type { Reporter, TestCase, TestModule } from "vitest/node";
 import { addToSummary } from "./summary.ts";
 
@@ -21,6 +22,14 @@ class SummaryReporter implements Reporter {
     );
     for (const module of modules) reportErrorsOutsideTests(module);
     for (const test of tests) reportTest(test);
+  }
+
+  /** Records the seconds that a file took, with its hooks, for the list of the slowest files. */
+  onTestModuleEnd(module: TestModule): void {
+    const file = process.env["HERALD_TEST_DURATIONS"];
+    if (file === undefined) return;
+    const seconds = Math.round(module.diagnostic().duration / 1000);
+    appendFileSync(file, `${seconds} ${module.relativeModuleId}\n`);
   }
 }
 
