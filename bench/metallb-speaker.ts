@@ -14,6 +14,9 @@ export const METALLB: LoadBalancer = {
       },
     },
     spec: {
+      // It needs other permissions than Herald's speaker, so it runs as the administrator.
+      serviceAccountName: null,
+      serviceAccount: null,
       containers: [
         {
           name: "speaker",

@@ -12,7 +12,7 @@ import { HERALD, METALLB_DEFAULT, METALLB_WITHOUT_FRR } from "./cases.ts";
 
 export type Component = "controller" | "speaker";
 
-/** Changes to `entryPoint`, the command that runs a pod with its own token. */
+/** Changes to `entryPoint`, the command that runs a pod. */
 export interface Launch {
   /** The name of the program, if the container's arguments don't start with it. */
   readonly program?: string;

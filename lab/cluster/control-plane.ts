@@ -203,7 +203,7 @@ function apiServerArgv(folder: LabFolder): string[] {
     `--advertise-address=${address}`,
     `--bind-address=${address}`,
     "--authorization-mode=RBAC",
-    // The lab's pods get no tokens.
+    // Only the pods that name a ServiceAccount get a token, from the kubelet simulator.
     "--disable-admission-plugins=ServiceAccount",
     // Webhooks are called at pod addresses, to which the control host has routes.
     "--enable-aggregator-routing=true",

@@ -103,7 +103,7 @@ export function heraldWorkloads(options: HeraldOptions): unknown[] {
   });
   const speaker = workload("DaemonSet", "speaker", options.speakerArgs ?? [], options, {});
   const speakers = options.speakers === false ? [] : [speaker];
-  return [...dryRunPolicy(), stranger(), controller, ...speakers];
+  return [...chartPermissions(), stranger(), controller, ...speakers];
 }
 
 /** Many clusters run ingress-nginx in Herald's namespace. Its pods have a controller's label. */
@@ -125,26 +125,16 @@ function stranger(): unknown {
 }
 
 /**
- * A controller marks pods only after an admission policy has refused its dry run. The chart's
- * policy exempts administrators, which the lab's controllers are, so this one stands in for it.
+ * The chart's ServiceAccounts and RBAC rules, and the admission policy without which a controller
+ * marks no pods. They come from the snapshot that a test keeps current, so a lab needs no Helm.
  */
-function dryRunPolicy(): unknown[] {
-  const common = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name: "lab" } };
-  const rule = {
-    apiGroups: [""],
-    apiVersions: ["v1"],
-    operations: ["UPDATE"],
-    resources: ["pods/status"],
-  };
-  const policy = {
-    matchConstraints: { resourceRules: [rule] },
-    validations: [{ expression: "!request.dryRun", reason: "Forbidden" }],
-  };
-  const binding = { policyName: "lab", validationActions: ["Deny"] };
-  return [
-    { ...common, kind: "ValidatingAdmissionPolicy", spec: policy },
-    { ...common, kind: "ValidatingAdmissionPolicyBinding", spec: binding },
-  ];
+function chartPermissions(): unknown[] {
+  const rendered = readFileSync(join(CHECKOUT, "test/chart/snapshots/defaults.yaml"), "utf8");
+  return rendered
+    .replaceAll("herald-memberlist", SECRET_NAME)
+    .split(/^---\n/m)
+    .filter((document) => /^# Source: .*\/(service-account|rbac|pod-policy)\.yaml/.test(document))
+    .map((document) => load(document));
 }
 
 function workload(
@@ -182,6 +172,7 @@ function workload(
       template: {
         metadata: { labels, annotations },
         spec: {
+          serviceAccountName: `herald-${component}`,
           hostNetwork: isSpeaker,
           // On a clean stop, other nodes take over the addresses first, which takes up to a second
           // and a half.

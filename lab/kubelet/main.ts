@@ -19,7 +19,7 @@ import { CniPods } from "./cni-pods.ts";
 import { NodeStatusReporter } from "./node-status.ts";
 import { type NodePods, PodBackends } from "./pod-backends.ts";
 import { PodProgram } from "./pod-program.ts";
-import { mountVolumes, unmountVolumes } from "./pod-volumes.ts";
+import { mountToken, mountVolumes, unmountVolumes } from "./pod-volumes.ts";
 import {
   LATE_ANNOTATION,
   type Node,
@@ -237,16 +237,17 @@ class KubeletSimulator {
     await this.#backends.get(node)?.serve(uid, pod.metadata.name, portsOf(pod), pod.status?.podIP);
   }
 
-  /** False while the program can't start, because one of its Secrets is missing. */
+  /** False while the program can't start, because a Secret or its ServiceAccount is missing. */
   async #runProgram(uid: string, pod: Pod, host: Host, program: string): Promise<boolean> {
     let running = this.#programs.get(uid);
     if (!running) {
       const volumes = await mountVolumes(this.#api, this.#folder.path, pod);
-      if (!volumes) {
+      const kubeconfig =
+        volumes && (await mountToken(this.#api, this.#folder, pod).catch(console.log));
+      if (!volumes || !kubeconfig) {
         setTimeout(() => this.#play(uid), RETRY_MS);
         return false;
       }
-      const { kubeconfig } = this.#folder;
       running = new PodProgram({
         lab: this.#state.name,
         host,

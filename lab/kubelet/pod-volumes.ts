@@ -1,7 +1,12 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { writeKubeconfig } from "../cluster/control-plane.ts";
+import type { LabFolder } from "../cluster/state.ts";
 import { type Api, ApiError } from "./api.ts";
 import { type Pod, overrideOf } from "./pods.ts";
+
+/** The lab doesn't renew tokens. */
+const TOKEN_SECONDS = 365 * 86_400;
 
 /** The directory of a pod's volumes below the lab's. */
 function folderOf(labPath: string, uid: string): string {
@@ -40,6 +45,30 @@ export async function mountVolumes(
     folders.set(mountPath, folder);
   }
   return folders;
+}
+
+/**
+ * Gives a pod a token of its ServiceAccount, as a kubelet does.
+ *
+ * @returns the path of a kubeconfig. It's the administrator's if the pod names no ServiceAccount.
+ * @throws Error when the API server is down, or the ServiceAccount is missing.
+ */
+export async function mountToken(api: Api, folder: LabFolder, pod: Pod): Promise<string> {
+  const { namespace, name, uid = "" } = pod.metadata;
+  const account = pod.spec.serviceAccountName;
+  if (account === undefined) return folder.kubeconfig;
+
+  const boundObjectRef = { apiVersion: "v1", kind: "Pod", name, uid };
+  const { status } = (await api.call(
+    "POST",
+    `/api/v1/namespaces/${namespace}/serviceaccounts/${account}/token`,
+    { spec: { boundObjectRef, expirationSeconds: TOKEN_SECONDS } },
+  )) as { status: { token: string } };
+
+  mkdirSync(folderOf(folder.path, uid), { recursive: true });
+  const path = join(folderOf(folder.path, uid), "kubeconfig");
+  writeKubeconfig({ folder, path, token: status.token });
+  return path;
 }
 
 /** Deletes the volumes of a deleted pod. */

@@ -7,6 +7,7 @@ import type { ApiObject } from "./api.ts";
 export interface Pod extends ApiObject {
   readonly spec: {
     readonly nodeName?: string;
+    readonly serviceAccountName?: string;
     readonly hostNetwork?: boolean;
     readonly nodeSelector?: Readonly<Record<string, string>>;
     readonly affinity?: {

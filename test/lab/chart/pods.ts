@@ -1,25 +1,17 @@
-/** Lets the chart's own pods run in the lab, each with the token of its ServiceAccount. */
+/** Lets the chart's own pods run in the lab. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeExcludedInterfaces } from "../../../lab/cluster/herald-workloads.ts";
 import { labFolder } from "../../../lab/cluster/state.ts";
 import { OVERRIDES_ANNOTATION } from "../../../lab/kubelet/pods.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { CHECKOUT, NODE, programPath } from "../../../lab/programs.ts";
+import { CHECKOUT, NODE } from "../../../lab/programs.ts";
 
-/** The lab gives a pod the administrator's kubeconfig, so this script replaces its token. */
-const ENTRY_POINT = String.raw`#!/bin/bash
-set -e
+/** The chart names a program by its path in the image. This script runs the one in `dist/`. */
+const ENTRY_POINT = `#!/bin/bash
 program=$(basename "$1")
 shift
-kubectl() { "$KUBECTL" --namespace "$METALLB_NAMESPACE" "$@"; }
-account=$(kubectl get pod "$METALLB_POD_NAME" --output 'jsonpath={.spec.serviceAccountName}')
-token=$(kubectl create token "$account" --bound-object-kind=Pod \
-  --bound-object-name="$METALLB_POD_NAME")
-own=$KUBECONFIG.$METALLB_POD_NAME
-sed "s/\"token\": \".*\"/\"token\": \"$token\"/" "$KUBECONFIG" >"$own"
-grep -qF "$token" "$own"
-KUBECONFIG=$own exec "$NODE" "$DIST/$program" "$@"
+exec "$NODE" "$DIST/$program" "$@"
 `;
 
 /** The command and the environment of a pod. Also writes the files that they name. */
@@ -30,7 +22,6 @@ export function entryPoint(lab: Lab): { command: string[]; env: Record<string, s
   const env = {
     NODE,
     DIST: join(CHECKOUT, "dist"),
-    KUBECTL: programPath("kubectl"),
     HERALD_EXCLUDEL2: writeExcludedInterfaces(folder),
   };
   return { command: ["bash", path], env };
