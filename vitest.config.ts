@@ -6,7 +6,7 @@ import { PATIENCE_MS } from "./test/patience.ts";
  * matches all files. So every test file runs in exactly one command:
  *
  * - `make test` runs `lab-main` and `unit`.
- * - `make test-e2e` runs `situations`, `lab`, `kind`, `rights`, and `slow`.
+ * - `make test-e2e` runs `situations`, `lab`, `readme`, `kind`, `rights`, and `slow`.
  */
 const FILES = {
   /** Assignment, ARP, NDP, failover, and BGP with real packets. */
@@ -20,6 +20,8 @@ const FILES = {
   situations: ["test/lab/situations/situations.test.ts"],
   /** Kubernetes in network namespaces. The other files in test/lab/ are unit tests. */
   lab: ["test/lab/!(checker)/**/*.test.ts", "test/lab/lab.test.ts"],
+  /** It creates a kind cluster of its own, so it must not run beside the shared one. */
+  readme: ["test/kind/readme.test.ts"],
   kind: ["test/kind/**/*.test.ts"],
   /** Reads the requests that the tests on kind have recorded. */
   rights: ["test/rights-of-run.test.ts"],
@@ -78,6 +80,7 @@ const config = defineConfig({
       { test: { ...filesOf("lab-main"), ...ON_LAB } },
       { test: { ...filesOf("situations"), ...ON_LAB } },
       { test: { ...filesOf("lab"), ...ON_LAB } },
+      { test: { ...filesOf("readme"), ...ON_CLUSTER } },
       { test: { ...filesOf("kind"), ...ON_KIND } },
       { test: { ...filesOf("rights"), ...WITHOUT_CLUSTER } },
     ],

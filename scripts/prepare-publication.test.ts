@@ -40,10 +40,11 @@ function read(root: string, file: string): string {
   return readFileSync(join(root, file), "utf8");
 }
 
-/** The first block of commands on the page that installs Herald. */
+/** The first block of commands on the page that installs Herald from a registry. */
 function installation(root: string, page: string): string | undefined {
-  return pageBlocks(read(root, page)).find(({ text }) => /helm install|make deploy/.test(text))
-    ?.text;
+  return pageBlocks(read(root, page)).find(({ text }) =>
+    /helm install herald oci|make deploy/.test(text),
+  )?.text;
 }
 
 test("only the installation guide explains the registry's token", () => {
@@ -105,6 +106,16 @@ describe("after the command", () => {
       );
     },
   );
+
+  test("the README still has the command of the installation guide", () => {
+    expect(installation(root, "README.md")).toBe(installation(root, INSTALL));
+  });
+
+  test("no guide needs a file of the repository without a link to it", () => {
+    const path = /[ `](examples\/|crds\/|charts\/herald\/)/;
+    const guides = PAGES.filter((page) => page.startsWith("docs/guides/"));
+    expect(guides.filter((page) => path.test(read(root, page)))).toEqual([]);
+  });
 
   test("no other page asks users to build or push an image", () => {
     const building = PAGES.filter((page) => /docker login|make publish/.test(read(root, page)));

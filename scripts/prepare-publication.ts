@@ -19,6 +19,27 @@ const REGISTRY = /(?<=oci:\/\/|repoURL: )(REGISTRY|ghcr\.io\/your-name)|ghcr\.io
 /** The name of a user or an organization on GitHub. */
 const ACCOUNT = /^[a-z\d][a-z\d-]{0,38}$/i;
 
+/** Many people read the README's source, so it has no such comments. These texts change in it. */
+const README_CHANGES = [
+  [
+    "Clone this repository, and run this command in it:\n\n```sh\n",
+    "```sh\ngit clone https://github.com/OWNER/herald.git\ncd herald\n",
+  ],
+  [/Helm, Docker, and \[a registry\]\(.*?\)/, "and Helm"],
+  [
+    /docker login .*\nmake deploy .*/,
+    "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0 \\\n" +
+      "  --namespace metallb-system --create-namespace --wait \\\n" +
+      "  --set 'layer2Addresses={192.168.1.240-192.168.1.250}'",
+  ],
+  [
+    "To install the plugin, run `make install-plugin` in your clone.",
+    "To install the plugin on Linux, run:\n\n```sh\ncurl -fsSL https://github.com/OWNER/herald/" +
+      "releases/latest/download/kubectl-herald_linux_amd64.tar.gz |\n" +
+      "  sudo tar -xz --no-same-owner -C /usr/local/bin kubectl-herald\n```",
+  ],
+] as const;
+
 const [owner = ""] = process.argv.slice(2);
 if (!ACCOUNT.test(owner) || owner === "OWNER") {
   fail("Name the user or organization that owns the repository on GitHub, as the only argument.");
@@ -55,7 +76,8 @@ function changes(
 }
 
 function publishedPage(text: string, file: string): string {
-  const replaced = text.replaceAll(PASSAGE, (_passage, published: string) => published.trim());
+  const source = file === "README.md" ? publishedReadme(text) : text;
+  const replaced = source.replaceAll(PASSAGE, (_passage, published: string) => published.trim());
   if (MARKER.test(replaced)) {
     fail(`${file} has an incomplete pair of "until published" and "once published". Correct it.`);
   }
@@ -64,6 +86,14 @@ function publishedPage(text: string, file: string): string {
   const tidy = replaced.replaceAll(/ +$/gm, "").replaceAll(/\n{3,}/g, "\n\n");
   const page = replaced === text ? text : tidy;
   return page.replaceAll(REGISTRY, registry).replaceAll(/\bOWNER\b/g, owner);
+}
+
+function publishedReadme(readme: string): string {
+  return README_CHANGES.reduce((text, [today, published]) => {
+    const changed = text.replace(today, published);
+    if (changed === text) fail(`README.md no longer has "${today}". Correct README_CHANGES.`);
+    return changed;
+  }, readme);
 }
 
 function fail(message: string): never {

@@ -54,6 +54,7 @@ const TESTS = {
   "new-directory/new.test.ts": PASSES,
   "test/image/image.test.ts": PASSES,
   "test/kind/new.test.ts": PASSES,
+  "test/kind/readme.test.ts": PASSES,
   "test/lab/new/new.test.ts": PASSES,
   "test/lab/situations/situations.test.ts": PASSES,
   "test/lab/walkthrough/walkthrough.test.ts": PASSES,
@@ -112,7 +113,7 @@ test("both commands together run each file once, and name retries and allowed sk
   expect(status, summary).toBe(0);
   expect(stdout).not.toContain("chatter");
   expect(readFileSync(join(checkout, "test-results/main/unit.log"), "utf8")).toContain("chatter");
-  expect(summary).toMatch(/\n6 passed, 0 failed\n$/);
+  expect(summary).toMatch(/\n7 passed, 0 failed\n$/);
   const ran = readFileSync(join(checkout, "ran"), "utf8").trim().split("\n");
   expect(ran.toSorted()).toEqual(Object.keys(TESTS));
   expect(summary).toContain("needed a retry: test/kind/new.test.ts > fails once: the first try");
@@ -129,7 +130,7 @@ test("a unit test isn't retried, and its failure fails CI although make test-e2e
   });
   expect(stdout).toMatch(/Error: the first try\n.*new\.test\.ts:\d+/);
   expect(stdout).toContain("too wide");
-  expect(summary).toMatch(/\n6 passed, 2 failed\n$/);
+  expect(summary).toMatch(/\n7 passed, 2 failed\n$/);
   expect(status).not.toBe(0);
   expect(summary).toContain("FAILED: new-directory/new.test.ts > fails once: the first try");
   expect(summary).toMatch(/^main tests: FAILED/m);

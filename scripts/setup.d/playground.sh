@@ -18,9 +18,9 @@ need_namespaces() {
 tools=$cache/tools
 tool_needs=(
   ip:iproute2 nft:nftables conntrack:conntrack sysctl:procps etcd:etcd-server curl:curl bird:bird2
-  {iptables,ip6tables}{,-save,-restore}:iptables
+  {iptables,ip6tables}{,-save,-restore}:iptables busybox:busybox
 )
-fedora_packages="iproute nftables conntrack-tools procps-ng etcd curl bird iptables-nft"
+fedora_packages="iproute nftables conntrack-tools procps-ng etcd curl bird iptables-nft busybox"
 
 # Prints program:package for each program that is missing.
 missing_tools() {

@@ -231,6 +231,8 @@ test("leaves CRDs that a release of another name can take over", async () => {
 function openGuide(terminal: LocalTerminal, more: Record<string, string> = {}): PageCommands {
   const guide = new PageCommands(terminal, "docs/guides/migrate-from-metallb.md", {
     ...WITHOUT_PODS,
+    "helm pull": "tar --extract --file",
+    "--version 0.1.0 --untar --untardir": "--directory",
     "oci://REGISTRY/compat/metallb": compatibleChart(terminal),
     REVISION: "1",
     ...more,

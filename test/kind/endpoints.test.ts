@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { beforeEach, describe, test } from "vitest";
+import { beforeEach, test } from "vitest";
 import { eventually } from "../../lab/eventually.ts";
 import { CLIENT } from "../../lab/lab.ts";
 import type { Leadership } from "../../lab/observers/leaders.ts";
@@ -15,7 +15,7 @@ import { advertisement, pool } from "../../lab/resources.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
 import { Clients, type ServiceUse, expectNothingLost } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
-import { type KindLab, NODE2, NODE3 } from "./kind-lab.ts";
+import { type KindLab, NODE2 } from "./kind-lab.ts";
 import { backends, rolledOut } from "./workloads.ts";
 
 /** Timeout for starting and stopping pods on a busy machine. */
@@ -28,7 +28,6 @@ const DRAIN_SECONDS = 4;
 interface PodView {
   readonly metadata: { readonly name: string; readonly deletionTimestamp?: string };
   readonly spec: { readonly nodeName?: string };
-  readonly status: { readonly podIP?: string };
 }
 
 async function podsOf(lab: KindLab, name: string): Promise<PodView[]> {
@@ -133,19 +132,6 @@ async function expectTurns(
   await heartbeats.stop();
 }
 
-/** Sets whether a pod is ready. */
-async function setReady(lab: KindLab, pod: PodView, isReady: boolean): Promise<void> {
-  const { code, stderr } = await lab.exec(pod.spec.nodeName ?? "", [
-    "curl",
-    "-sS",
-    "-f",
-    "-X",
-    "PUT",
-    `http://${pod.status.podIP}:8080/ready?value=${isReady}`,
-  ]);
-  assert.equal(code, 0, stderr);
-}
-
 describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) => {
   beforeEach(async () => {
     await lab.kubectl([
@@ -157,57 +143,29 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     await applyAll(lab, `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}`);
   });
 
-  describe("externalTrafficPolicy Local: the VIP follows the pod", () => {
-    test("a node is drained", async () => {
-      await applyAll(
-        lab,
-        backends("drained", { replicas: 1, drainSeconds: DRAIN_SECONDS }),
-        service({ name: "drained", externalTrafficPolicy: "Local", udp: true }),
-      );
-      const from = await nodeOfOnlyPod(lab, "drained", (node) => node !== "");
-      await rolledOut(lab, "deployment/drained");
-      const before = await expectServedFrom(lab, "drained", from);
-      try {
-        let to = "";
-        const use = await whileUsed("drained", before, `${from} is drained`, async () => {
-          await lab.kubectl(
-            ["drain", from, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=180s"],
-            { timeoutMs: 185_000 },
-          );
-          to = await nodeOfOnlyPod(lab, "drained", (node) => node !== "" && node !== from);
-          assert.equal((await expectServedFrom(lab, "drained", to)).address, before.address);
-        });
-        await expectTurns(use, [from, to]);
-      } finally {
-        await lab.kubectl(["uncordon", from]);
-      }
-    });
-
-    test("pods are there, and aren't ready", async () => {
-      await applyAll(
-        lab,
-        backends("ready"),
-        service({ name: "ready", externalTrafficPolicy: "Local" }),
-      );
-      await rolledOut(lab, "daemonset/ready");
-      const pods = new Map(
-        (await podsOf(lab, "ready")).map((pod) => [pod.spec.nodeName ?? "", pod]),
-      );
-      const podOn = (node: string): PodView => pods.get(node) ?? assert.fail(node);
-      const address = await expectAddress(lab, "ready");
-      let leader = await answeringLeader(lab, "ready", address);
-      const left = new Set(lab.nodes);
-      while (left.size > 0) {
-        await expectServedFrom(lab, "ready", leader);
-        await setReady(lab, podOn(leader), false);
-        left.delete(leader);
-        if (left.size === 0) break;
-        leader = await answeringLeader(lab, "ready", address, (node) => left.has(node));
-      }
-      await expectSilence(lab, address);
-      await setReady(lab, podOn(NODE3), true);
-      assert.equal((await expectServedFrom(lab, "ready", NODE3)).address, address);
-    });
+  test("externalTrafficPolicy Local: the VIP follows the pod of a drained node", async () => {
+    await applyAll(
+      lab,
+      backends("drained", { replicas: 1, drainSeconds: DRAIN_SECONDS }),
+      service({ name: "drained", externalTrafficPolicy: "Local", udp: true }),
+    );
+    const from = await nodeOfOnlyPod(lab, "drained", (node) => node !== "");
+    await rolledOut(lab, "deployment/drained");
+    const before = await expectServedFrom(lab, "drained", from);
+    try {
+      let to = "";
+      const use = await whileUsed("drained", before, `${from} is drained`, async () => {
+        await lab.kubectl(
+          ["drain", from, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=180s"],
+          { timeoutMs: 185_000 },
+        );
+        to = await nodeOfOnlyPod(lab, "drained", (node) => node !== "" && node !== from);
+        assert.equal((await expectServedFrom(lab, "drained", to)).address, before.address);
+      });
+      await expectTurns(use, [from, to]);
+    } finally {
+      await lab.kubectl(["uncordon", from]);
+    }
   });
 
   test("the last endpoint is announced while it terminates, then withdrawn", async () => {

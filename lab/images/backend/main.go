@@ -4,8 +4,7 @@
 //
 // Environment: POD_NAME, NODE_NAME, and DRAIN_SECONDS (time to serve after SIGTERM, default 0).
 //
-// GET /healthz returns 200, or 503 between PUT /ready?value=false and PUT /ready?value=true.
-// Every other request gets the answer.
+// GET /healthz returns 200. Every other request gets the answer.
 package main
 
 import (
@@ -18,7 +17,6 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -75,17 +73,8 @@ func main() {
 }
 
 func handler() http.Handler {
-	var unready atomic.Bool
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
-		if unready.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-	})
-	mux.HandleFunc("PUT /ready", func(w http.ResponseWriter, r *http.Request) {
-		unready.Store(r.URL.Query().Get("value") == "false")
-		w.WriteHeader(http.StatusNoContent)
-	})
+	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		client, err := net.ResolveTCPAddr("tcp", r.RemoteAddr)
 		if err != nil {

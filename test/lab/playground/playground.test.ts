@@ -46,7 +46,9 @@ describe.skipIf(reason !== undefined)(`npm start${reason ? ` (${reason})` : ""}`
       { ...WITHIN, what: "the plugin to list the Services" },
     );
 
-    expect(await start.inOtherTerminal("on-client ip -4 address")).toContain("172.20.0.100");
+    expect(
+      await start.inOtherTerminal("on-client busybox arping -b -f -w 30 172.20.255.200"),
+    ).toContain("Unicast reply");
 
     const browser = await Browser.open(undefined, await start.waitFor(/http:\S+/));
     try {

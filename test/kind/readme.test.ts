@@ -1,0 +1,31 @@
+/** The README's section on kind, pasted into one shell. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFailed, test } from "vitest";
+import { CHECKOUT } from "../../lab/programs.ts";
+import { pageBlocks } from "../lab/page-commands.ts";
+import { run } from "./cluster/docker.ts";
+import { heraldImage } from "./release.ts";
+
+/** You can have a cluster with the README's name yourself. */
+const CLUSTER = "herald-readme";
+
+test("a reader who tries Herald on kind sees the MAC address change", async () => {
+  const script = pageBlocks(readFileSync(join(CHECKOUT, "README.md"), "utf8"))
+    .filter(({ headings, language }) => headings.includes("Try it on kind") && language === "sh")
+    .map(({ text }) => text)
+    .join("")
+    .replaceAll("--name herald", `--name ${CLUSTER}`)
+    // Docker may have no internet access here. `make image` has built the same Dockerfile.
+    .replace(/^docker build --tag (\S+) \.$/m, `docker load --input ${heraldImage()} | grep $1`);
+  onTestFailed(async () => void (await run("kind", ["delete", "cluster", "--name", CLUSTER])));
+
+  const { stdout } = await run("bash", ["-exo", "pipefail", "-c", script], { cwd: CHECKOUT });
+  console.log(stdout);
+
+  expect(stdout).toContain("Welcome to nginx");
+  // A gratuitous ARP would show the new MAC address even to an arping that gets no more replies.
+  const macs = [...stdout.matchAll(/^Unicast reply from \S+ \[(\S+)\]/gm)].map(([, mac]) => mac);
+  expect(macs.filter((mac, index) => mac !== macs[index - 1])).toHaveLength(2);
+  expect((await run("kind", ["get", "clusters"])).stdout).not.toContain(CLUSTER);
+});
