@@ -27,11 +27,12 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { build, type Metafile, type Plugin } from "esbuild";
+import { build, type Plugin } from "esbuild";
 import { heraldVersion } from "../lib/runtime/version.ts";
 import { buildPlugin } from "./build-plugin.ts";
 import { clientNodeSlim } from "./client-node-slim.ts";
 import { lazyBuiltins } from "./lazy-builtins.ts";
+import { copyLicenses } from "./licenses.ts";
 
 const root = resolve(import.meta.dirname, "..");
 
@@ -126,28 +127,6 @@ async function bundle(outdir: string): Promise<void> {
   if (values["without-plugin"]) return;
   const plugin = await buildPlugin(join(outdir, "kubectl-herald"));
   copyLicenses(join(outdir, "licenses/plugin"), plugin);
-}
-
-/** Also copies each package's package.json, by which scanners find the package. */
-function copyLicenses(target: string, metafiles: readonly Metafile[]): void {
-  const outputs = metafiles.flatMap((metafile) => Object.values(metafile.outputs));
-  const bundled = outputs.flatMap(({ inputs }) =>
-    Object.keys(inputs).filter((path) => (inputs[path]?.bytesInOutput ?? 0) > 0),
-  );
-  const folders = new Set(
-    bundled.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []),
-  );
-  for (const folder of folders) {
-    const { name, version } = JSON.parse(
-      readFileSync(join(root, folder, "package.json"), "utf8"),
-    ) as { name: string; version: string };
-    for (const file of readdirSync(join(root, folder))) {
-      if (/^(package\.json|licen[cs]e.*)$/i.test(file)) {
-        cpSync(join(root, folder, file), join(target, `${name}-${version}`, file));
-      }
-    }
-  }
-  cpSync(join(root, "LICENSE"), join(target, "LICENSE"));
 }
 
 function copyKoffi(outdir: string, arch: string): void {

@@ -1,13 +1,14 @@
 /**
  * Packs the kubectl plugin for this machine as one program that contains Node.js:
  * dist/plugin/kubectl-herald_OS_ARCH.tar.gz. Needs Node.js 26, which can build such programs: `make
- * plugin`. Runs on Linux, macOS, and Windows.
+ * plugin`. Runs on Linux, macOS with Apple silicon, and Windows.
  */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { buildPlugin } from "./build-plugin.ts";
+import { copyLicenses } from "./licenses.ts";
 
 const root = resolve(import.meta.dirname, "..");
 const isWindows = process.platform === "win32";
@@ -16,9 +17,20 @@ const architecture = process.arch === "x64" ? "amd64" : process.arch;
 const name = `kubectl-herald_${system}_${architecture}.tar.gz`;
 const program = isWindows ? "kubectl-herald.exe" : "kubectl-herald";
 
+// See github.com/nodejs/node/issues/62893.
+if (system === "darwin" && architecture === "amd64") {
+  console.error(
+    "plugin: Node.js can't build a single executable for Intel Macs. " +
+      "Install the plugin as a script instead: see docs/guides/use-the-kubectl-plugin.md.",
+  );
+  process.exit(2);
+}
+
 const folder = mkdtempSync(join(tmpdir(), "herald-plugin-"));
 try {
-  await buildPlugin(join(folder, "plugin.cjs"));
+  const bundles = await buildPlugin(join(folder, "plugin.cjs"));
+  copyLicenses(join(folder, "licenses"), bundles);
+  copyFileSync(nodeLicense(), join(folder, "licenses/LICENSE.node"));
   writeFileSync(
     join(folder, "plugin.json"),
     JSON.stringify({ main: "plugin.cjs", output: program, disableExperimentalSEAWarning: true }),
@@ -29,11 +41,21 @@ try {
   run(join(folder, program), "--version");
   copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
   mkdirSync(join(root, "dist/plugin"), { recursive: true });
-  run("tar", "-czf", "plugin.tar.gz", program, "LICENSE");
+  run("tar", "-czf", "plugin.tar.gz", program, "LICENSE", "licenses");
   copyFileSync(join(folder, "plugin.tar.gz"), join(root, "dist/plugin", name));
   console.log(`plugin: dist/plugin/${name}`);
 } finally {
   rmSync(folder, { recursive: true, force: true });
+}
+
+/** It's beside node.exe on Windows, and beside the directory `bin` elsewhere. */
+function nodeLicense(): string {
+  const path = join(process.execPath, isWindows ? ".." : "../..", "LICENSE");
+  if (existsSync(path)) return path;
+  throw new Error(
+    `The archive needs the license of Node.js, but ${path} is missing. ` +
+      "Run this script with Node.js 26 from nodejs.org.",
+  );
 }
 
 function run(command: string, ...parameters: string[]): void {
