@@ -239,7 +239,8 @@ describe("kubectl herald doctor", () => {
   test.each([
     ["k3s", "web", /^ERROR .*: ServiceLBRuns\n.* also handles default\/web\..*k3s\/config.yaml/s],
     ["rke2", "web", /^ERROR .*: ServiceLBRuns\n.*enable-servicelb/s],
-    ["k3s", "not-heralds", /^No problems found/],
+    ["k3s", "not-heralds", /^WARNING .*: ServiceLBRuns\n.*loadBalancerClass/s],
+    ["another", "web", /^No problems found/],
   ])("looks for the ServiceLB of %s, which handles the Service %s", async (maker, name, says) => {
     const client = new FakeKubeClient();
     const labels = {

@@ -31,7 +31,7 @@ export const CONTESTS: Readonly<Record<Contest, Fault>> = {
     message:
       "Another program keeps overwriting the IP addresses in the status of this Service. " +
       "This usually means that two load balancers are active.",
-    nextStep: "Turn off the other one (on k3s: --disable servicelb), or set a loadBalancerClass.",
+    nextStep: "Turn off the other one (on k3s: --disable servicelb).",
   },
   MetadataContested: {
     reason: "MetadataContested",

@@ -171,6 +171,20 @@ describe.each([
     await expectOnlyHerald("app=metallb");
   });
 
+  test("removes the finalizer of ServiceLB in all namespaces, and no other", async () => {
+    const finalizers = ["service.kubernetes.io/load-balancer-cleanup", "example.org/other"];
+    const patch = JSON.stringify({ metadata: { finalizers } });
+    await shell.run(`
+      kubectl create service loadbalancer old --tcp=80 --namespace kube-system
+      kubectl patch service old -n kube-system -p '${patch}'`);
+
+    const guide = open("install-on-k3s", { "sudo systemctl restart k3s": "" });
+    await guide.run("1. Disable ServiceLB", twice);
+    expect(await shell.run("kubectl get services -A -o 'jsonpath={..finalizers[*]}'")).toBe(
+      "example.org/other",
+    );
+  });
+
   async function installMetalLbChart(): Promise<void> {
     const values = join(dirname(server.kubeconfig), "values.json");
     writeFileSync(values, JSON.stringify(METALLB_VALUES));

@@ -13,6 +13,7 @@
  * directory with the files of the checkout. `ssh NODE` and `sudo` work there.
  */
 import {
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   readdirSync,
@@ -145,7 +146,10 @@ export class PageCommands {
       );
     }
     for (const { file, text } of blocks) {
-      if (file !== undefined) writeFileSync(join(this.#folder, file), text);
+      if (file === undefined) continue;
+      const path = join(this.#folder, file);
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text);
     }
     const commands = blocks
       .filter(({ language }) => language === "sh")

@@ -19,29 +19,33 @@ const DISTRIBUTIONS = {
 
 export function serviceLbProblems({ environment, services }: ClusterView): Problem[] {
   return Object.entries(DISTRIBUTIONS).flatMap(([distribution, nextStep]): Problem[] => {
-    // With a loadBalancerClass, Herald and ServiceLB have different Services, and can both run.
-    const contested = (environment?.systemDaemonSets ?? []).filter((each) =>
-      services.has(serviceOf(each, distribution)),
+    const all = (environment?.systemDaemonSets ?? []).filter(
+      (each) => serviceOf(each, distribution) !== "/",
     );
-    const [first] = contested;
+    const contested = all.filter((each) => services.has(serviceOf(each, distribution)));
+    const first = contested[0] ?? all[0];
     if (first === undefined) return [];
     const { namespace, name } = namespacedNameOf(first.metadata);
     const names = listOf(contested.map((each) => serviceOf(each, distribution)));
+    // Its `onChangeEndpointSlice` and `updateStatus` don't read a Service's class.
+    const effect =
+      contested.length > 0
+        ? `also handles ${names}. It and Herald overwrite each other's IP addresses.`
+        : "is running. It can clear the IP addresses of Herald's Services whenever their pods " +
+          "change, even if they have a loadBalancerClass.";
     return [
       {
-        severity: "error",
+        severity: contested.length > 0 ? "error" : "warning",
         subject: { kind: "DaemonSet", namespace, name },
         reason: "ServiceLBRuns",
-        message:
-          `ServiceLB, the load balancer of ${distribution}, also handles ${names}. ` +
-          "It and Herald overwrite each other's IP addresses.",
+        message: `ServiceLB, the load balancer of ${distribution}, ${effect}`,
         nextStep,
       },
     ];
   });
 }
 
-/** "namespace/name". */
+/** "namespace/name", or "/" if the DaemonSet isn't ServiceLB's. */
 function serviceOf({ metadata: { labels = {} } }: KubeObject, distribution: string): string {
   const prefix = `svccontroller.${distribution}.cattle.io`;
   return `${labels[`${prefix}/svcnamespace`] ?? ""}/${labels[`${prefix}/svcname`] ?? ""}`;

@@ -6,6 +6,7 @@
 import { annotationProblems } from "../checks/annotation-problems.ts";
 import { classProblems } from "../checks/class-problems.ts";
 import { configurationProblems } from "../checks/configuration-problems.ts";
+import { deletionProblems } from "../checks/deletion-problems.ts";
 import { downNodeProblems } from "../checks/down-node-problems.ts";
 import { environmentProblems } from "../checks/environment-problems.ts";
 import { externalIpProblems } from "../checks/external-ip-problems.ts";
@@ -65,6 +66,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...poolProblems(view, pools, services),
     ...selectorProblems(view),
     ...classProblems(view),
+    ...deletionProblems(view),
     ...annotationProblems(view),
     ...externalIpProblems(view),
   ];

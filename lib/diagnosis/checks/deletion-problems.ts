@@ -1,0 +1,30 @@
+/** Services that were deleted, but stay because of a finalizer. Herald sets none. */
+import { namespacedNameOf } from "../../kube/objects.ts";
+import type { Problem } from "../problem.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
+
+/** A running controller usually removes its finalizer well within this time (milliseconds). */
+const STUCK_AFTER_MS = 30_000;
+
+export function deletionProblems({ snapshot, services }: ClusterView): Problem[] {
+  return [...services.values()].flatMap(({ object: { metadata } }): Problem[] => {
+    const { deletionTimestamp } = metadata;
+    if (deletionTimestamp === undefined) return [];
+    if (Date.parse(snapshot.at) - Date.parse(deletionTimestamp) < STUCK_AFTER_MS) return [];
+
+    const { namespace, name } = namespacedNameOf(metadata);
+    return [
+      {
+        severity: "warning",
+        subject: { kind: "Service", namespace, name },
+        reason: "StuckInDeletion",
+        message: "The Service was deleted, but a finalizer keeps it, so its IP isn't released.",
+        nextStep:
+          "If metadata.finalizers has service.kubernetes.io/load-balancer-cleanup from a load " +
+          "balancer that no longer runs, such as k3s's ServiceLB, remove that entry. " +
+          "For any other finalizer, check the controller that set it.",
+        command: `kubectl edit service ${name} --namespace ${namespace}`,
+      },
+    ];
+  });
+}
