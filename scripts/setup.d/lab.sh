@@ -8,7 +8,7 @@ helm_version=v3.19.0
 helm4_version=v4.2.0
 traefik_version=v3.7.1
 metallb_version=$(required test/peers/metallb go.universe.tf/metallb)
-# Only its chart is used. Go checks the module against its public checksum database.
+# Only its chart and manifests are used. Go checks the module against its checksum database.
 newest_metallb_version=v0.16.1
 
 # --- Kubernetes and helm ------------------------------------------------------------------
@@ -77,11 +77,10 @@ build_backend() { go_build "$1" lab/images/backend "" .; }
 build_metallb() {
   local sources
   go_build "$1" test/peers/metallb "" go.universe.tf/metallb/{controller,speaker}
-  # Its chart and its manifests, as users install it.
+  # Its chart, as users install it.
   sources=$(metallb_sources)
   mkdir "$1/install"
-  cp -r --no-preserve=mode "$sources/charts/metallb" \
-    "$sources/config/manifests/metallb-native.yaml" "$1/install/"
+  cp -r --no-preserve=mode "$sources/charts/metallb" "$1/install/"
 }
 
 get_metallb_chart() {
@@ -90,6 +89,7 @@ get_metallb_chart() {
   sources=$(cd "$1" && GOWORK=off go mod download -json \
     "go.universe.tf/metallb@$newest_metallb_version" | sed -n 's/.*"Dir": "\(.*\)",$/\1/p')
   cp -r --no-preserve=mode "$sources/charts/metallb" "$1/chart"
+  cp -r --no-preserve=mode "$sources/config/manifests" "$1/manifests"
 }
 
 # The sidecars of MetalLB's speaker, except for FRR itself.
@@ -110,7 +110,7 @@ setup_pods() { provide "$(folder_of lab/images/backend)" build_backend backend; 
 
 setup_peers() {
   provide "metallb-$metallb_version" build_metallb controller speaker install
-  provide "metallb-$newest_metallb_version" get_metallb_chart chart
+  provide "metallb-$newest_metallb_version" get_metallb_chart chart manifests
 }
 
 setup_frr_tools() { provide "metallb-frr-$metallb_version" build_frr_tools metrics frr-reloader.sh; }

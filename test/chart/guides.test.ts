@@ -63,7 +63,7 @@ afterAll(() => server?.stop());
 beforeEach(() =>
   new LocalTerminal(server, programPath("helm")).run(`
     kubectl get ${GLOBAL},validatingadmissionpolicies,validatingadmissionpolicybindings -o name |
-      { grep -E 'metallb|herald|/lb' || true; } | xargs -r kubectl delete
+      { grep -E 'metallb|herald|frr-k8s|/lb' || true; } | xargs -r kubectl delete
     kubectl delete ${NAMESPACED},secrets ${HERE} --all --wait=false
     kubectl delete crds --all`),
 );
@@ -155,7 +155,7 @@ describe.each([
     expect(await read("l2advertisements", ".items[*].metadata.name")).toBe("lan");
   });
 
-  test("replaces MetalLB's manifests after an attempt that was killed", async () => {
+  test("replaces MetalLB's manifests with frr-k8s after an attempt that was killed", async () => {
     const guide = open("migrate-step-by-step", {
       ...STEP_BY_STEP,
       "metallb=app.kubernetes.io/instance=metallb":
@@ -164,11 +164,23 @@ describe.each([
     const input = metalLbManifests().replaceAll("failurePolicy: Fail", "failurePolicy: Ignore");
     expect(await server.kubectl(["apply", "-f", "-"], { input })).toMatchObject({ code: 0 });
     await configureMetalLb();
-    await shell.run(`kubectl scale deployment/controller --replicas=0 ${HERE}`);
-    await killWhileInstalling();
+    // Its ports for metrics and health checks are Herald's.
+    const refusal = await guide.run("Switch step by step").catch(String);
+    const ports = /^ {4}--set (.*)/m.exec(refusal)?.[1] ?? expect.fail(refusal);
+    await killWhileInstalling(ports);
 
-    await guide.run("Switch step by step");
+    await guide.run("Switch step by step", (step) =>
+      step.replace("--take-ownership", `$& --set ${ports}`),
+    );
     await expectOnlyHerald("app=metallb");
+    expect((await objectsWith("''")).filter((each) => each.includes("frr-k8s"))).toEqual([]);
+
+    // On its own, frr-k8s has another namespace, but the same ClusterRoles.
+    await shell.run(`
+      kubectl create clusterrole frr-k8s-daemon-role --verb=get --resource=nodes
+      kubectl label clusterrole frr-k8s-daemon-role app.kubernetes.io/part-of=frr-k8s`);
+    await guide.run("Switch step by step", (step) => (step.includes("helm ") ? "" : step));
+    await shell.run("kubectl get clusterrole frr-k8s-daemon-role");
   });
 
   test("removes the finalizer of ServiceLB in all namespaces, and no other", async () => {
@@ -219,8 +231,8 @@ describe.each([
   }
 
   /** Leaves a release that Helm considers to be in progress. */
-  async function killWhileInstalling(): Promise<void> {
-    const flags = ["--namespace", NAMESPACE, "--kubeconfig", server.kubeconfig];
+  async function killWhileInstalling(values: string): Promise<void> {
+    const flags = ["--namespace", NAMESPACE, "--kubeconfig", server.kubeconfig, "--set", values];
     const args = ["install", "herald", CHART, "--take-ownership", "--wait", ...flags];
     const helm = spawn(shell.helmPath, args, { stdio: "ignore" });
     const exited = once(helm, "exit");

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { cacheFolder, LabUnavailable } from "../../../lab/programs.ts";
+import { cacheFolder, LabUnavailable, newestMetalLbChart } from "../../../lab/programs.ts";
 import type { KindLab } from "../../kind/kind-lab.ts";
 import { RESOURCES } from "../../lab/walkthrough/manifests.ts";
 import { metalLbImages, metalLbVersion } from "./images.ts";
@@ -44,15 +44,13 @@ export function metalLbValues(): object {
 }
 
 /**
- * The manifests from MetalLB's installation page.
+ * The manifests that the newest MetalLB recommends, which include frr-k8s. Their pods can't run in
+ * the lab.
  *
  * @throws LabUnavailable when they are missing
  */
 export function metalLbManifests(): string {
-  const { controller, speaker } = metalLbImages();
-  return readFileSync(installFile("metallb-native.yaml"), "utf8")
-    .replace(/quay\.io\/metallb\/controller:\S+/, controller.reference)
-    .replace(/quay\.io\/metallb\/speaker:\S+/, speaker.reference);
+  return readFileSync(join(newestMetalLbChart(), "../manifests/metallb-frr-k8s.yaml"), "utf8");
 }
 
 function installFile(name: string): string {
