@@ -49,7 +49,7 @@ export class Prometheus {
       addresses.map((address) => `${address}:${port}`),
     );
     const job = {
-      job_name: "herald",
+      job_name: "metallb",
       scheme: "https",
       authorization: { credentials: readToken(folder) },
       tls_config: { insecure_skip_verify: true },

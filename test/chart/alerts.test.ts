@@ -35,11 +35,11 @@ const because = missing === undefined ? "" : ` (no ${missing}: run 'scripts/setu
 
 /** Labels of the metrics, as a PodMonitor adds them. */
 const OF = {
-  speaker1: 'job="herald",namespace="lb",container="speaker",pod="speaker-1"',
-  speaker2: 'job="herald",namespace="lb",container="speaker",pod="speaker-2"',
-  controller: 'job="herald",namespace="lb",container="controller",pod="controller-1"',
+  speaker1: 'job="metallb",namespace="lb",container="speaker",pod="speaker-1"',
+  speaker2: 'job="metallb",namespace="lb",container="speaker",pod="speaker-2"',
+  controller: 'job="metallb",namespace="lb",container="controller",pod="controller-1"',
 };
-const LABELS = { job: "herald", namespace: "lb" };
+const LABELS = { job: "metallb", namespace: "lb" };
 
 /**
  * Two speakers, one of which announces two addresses, and a pool that is half full. One value a
@@ -49,8 +49,6 @@ const HEALTHY: Series = {
   [`metallb_k8s_client_config_stale_bool{${OF.speaker1}}`]: "0x20",
   [`metallb_k8s_client_config_loaded_bool{${OF.speaker1}}`]: "1x20",
   [`metallb_k8s_client_config_loaded_bool{${OF.controller}}`]: "1x20",
-  // A controller on standby.
-  [`metallb_k8s_client_config_loaded_bool{${OF.controller.replace("-1", "-2")}}`]: "0x20",
   [`metallb_allocator_addresses_total{${OF.controller},pool="p"}`]: "100x20",
   [`metallb_allocator_addresses_in_use_total{${OF.controller},pool="p"}`]: "50x20",
   [`metallb_bgp_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "1x20",
@@ -223,6 +221,21 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
 
   test("are silent while all is well", () =>
     expectAlerts(HEALTHY, Object.fromEntries(rules.map(({ alert }) => [alert, []]))));
+
+  test.each(["PodMonitor", "ServiceMonitor"])("get MetalLB's job from a %s", (kind) => {
+    const jobsWith = (values: object, more = {}): unknown => {
+      const monitor = { enabled: true, ...values };
+      const prometheus = { rbacPrometheus: false, podMonitor: monitor, serviceMonitor: monitor };
+      const objects = renderedObjects({ values: JSON.stringify({ prometheus, ...more }) });
+      const text = JSON.stringify(objects.find((each) => each.kind === kind));
+      return text.match(/(?<="replacement":")\w+(?=","targetLabel":"job")/g) ?? [];
+    };
+    // The last one wins.
+    const relabelings = [{ targetLabel: "job", replacement: "mine" }];
+    expect(jobsWith({ relabelings })).toEqual([LABELS.job, "mine"]);
+    expect(jobsWith({ jobLabel: "team" })).toEqual([]);
+    expect(jobsWith({}, { nameOverride: "lb" })).toEqual([]);
+  });
 
   test("each have a test", () => {
     expect(PROBLEMS.map(([alert]) => alert).sort()).toEqual(rules.map(({ alert }) => alert).sort());

@@ -10,6 +10,7 @@ import {
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { AddressHistory } from "../../../lab/observers/address-history.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
 import { WITHIN, addressesOfAll, expectAddress } from "../../../lab/observers/observe.ts";
 import { pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
@@ -100,6 +101,19 @@ describeOnLab(
       await expectServedBy(lab(), next);
       await expectNoMove();
     });
+
+    test("the standby doesn't raise MetalLB's alert for a missing configuration", () =>
+      eventually(
+        async () => {
+          const active = await settledController(lab());
+          for (const node of lab().nodes) {
+            const name = "metallb_k8s_client_config_loaded_bool";
+            const value = await metricOf(lab(), { node, program: "controller" }, name);
+            assert.equal(value, node === active.node ? 1 : undefined);
+          }
+        },
+        { ...WITHIN, what: "only the active controller to have the metric" },
+      ));
 
     test("IPs that become free afterwards go to pending Services, each once", async () => {
       const holders = [...before].filter(([, address]) => address !== undefined).slice(0, 3);

@@ -28,7 +28,12 @@ tlsConfig:
 metricRelabelings:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .values.relabelings }}
+{{- $relabelings := .values.relabelings | default list }}
+{{- /* Existing alerts and dashboards select the job that the same values give in MetalLB's chart. */}}
+{{- if and (eq (toString .values.jobLabel) "app.kubernetes.io/name") (not .root.Values.nameOverride) }}
+{{- $relabelings = prepend $relabelings (dict "action" "replace" "targetLabel" "job" "replacement" "metallb") }}
+{{- end }}
+{{- with $relabelings }}
 relabelings:
   {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -2,13 +2,11 @@
 {{- with .Values.prometheus.prometheusRule }}
 {{- if .enabled }}
 {{- $fullname := include "herald.fullname" $ }}
-{{- /* The job is what the monitor's jobLabel says: a name of ours, or of the release. */}}
-{{- $jobs := list (include "herald.name" $) $fullname | uniq | join "|" }}
+{{- /* The job is MetalLB's, or what another jobLabel says: a name of ours, or of the release. */}}
+{{- $jobs := list "metallb" (include "herald.name" $) $fullname | uniq | join "|" }}
 {{- $job := printf "job=~\"(%s).*\"" $jobs }}
 {{- $where := "{{ $labels.container }} on {{ $labels.pod }}" }}
 
-{{- /* The standby controller loads no configuration, which is fine while another replica is active. */}}
-{{- $notLoaded := printf "metallb_k8s_client_config_loaded_bool{%s,container!=\"controller\"} == 0 or max by (namespace, container) (metallb_k8s_client_config_loaded_bool{%s,container=\"controller\"}) == 0" $job $job }}
 {{- $exhausted := ternary (printf "%s,pool!~%q" $job .addressPoolExhausted.excludePools) $job (not (empty .addressPoolExhausted.excludePools)) }}
 {{- $expected := printf "max by (namespace) (herald_layer2_addresses{%s} unless herald_api_fresh{%s} == 0)" $job $job }}
 {{- $announced := printf "count by (namespace) (count by (namespace, ip) (metallb_speaker_announced{%s,protocol=\"layer2\"}))" $job }}
@@ -25,7 +23,7 @@
     "expr" (printf "metallb_k8s_client_config_stale_bool{%s} == 1" $job)
     "message" (printf "%s is using a stale configuration, because the latest one is invalid" $where))
   (dict "alert" "MetalLBConfigNotLoaded" "summary" "Herald has no configuration" "values" .configNotLoaded "for" "1m" "see" "a-change-has-no-effect"
-    "expr" $notLoaded
+    "expr" (printf "metallb_k8s_client_config_loaded_bool{%s} == 0" $job)
     "message" "{{ $labels.container }} {{ $labels.pod }} has had no valid configuration for more than a minute")
   (dict "alert" "MetalLBAddressPoolExhausted" "summary" "An address pool is exhausted" "values" .addressPoolExhausted "for" "1m" "see" "the-external-ip-is-pending"
     "expr" (printf "metallb_allocator_addresses_in_use_total{%s} >= metallb_allocator_addresses_total{%s} > 0" $exhausted $exhausted)
