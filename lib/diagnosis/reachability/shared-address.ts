@@ -33,8 +33,8 @@ export function explainSharedAddress(
     "NoPodOnLeader",
     `${node} gets the traffic of the shared IP ${first.ip}, but has no ready pod of this ` +
       "Service, whose externalTrafficPolicy is Local.",
-    `Run a pod of this Service on ${node}: use a DaemonSet, or a podAffinity to the pods of the ` +
-      "other Services. Or set the policy to Cluster, which hides the client's IP address.",
+    "Of the applications on this IP that have the policy Local, run all but one as DaemonSets. " +
+      "Or give this Service its own IP, or the policy Cluster, which hides the client's address.",
   );
   return { ...fault, extent: failing.length < paths.length ? "degraded" : undefined };
 }

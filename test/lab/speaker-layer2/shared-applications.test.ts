@@ -140,7 +140,7 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     // The newcomer's name sorts first.
     await expose("early", ON_LINK);
     await untilUnserved("early");
-    assert.match((await lab().herald(["doctor"])).stdout, /NoPodOnLeader[^]*podAffinity/);
+    assert.match((await lab().herald(["doctor"])).stdout, /NoPodOnLeader[^]*DaemonSets/);
 
     await runOn("early", "node1");
     await untilServed("early", ON_LINK);
