@@ -166,6 +166,24 @@ describe("two BFD sessions", () => {
     expect(fixture.a.sent).toHaveLength(before + 3);
   });
 
+  test("tell a peer with a former discriminator the new one, also in passive mode", () => {
+    const fixture = new SessionPair({ passiveMode: true });
+    const { a, b } = fixture;
+    fixture.lost = [b];
+    fixture.run(100);
+    const first = b.sent[0]?.packet ?? expect.unreachable();
+    const packet = { ...first, yourDiscriminator: 99 };
+    fixture.handle(a, { kind: "packet", packet, ttl: 254 });
+    fixture.handle(a, { kind: "packet", packet: { ...packet, state: "Up" }, ttl: 255 });
+    expect(a.sent).toEqual([]);
+
+    fixture.handle(a, { kind: "packet", packet, ttl: 255 });
+    fixture.handle(a, { kind: "packet", packet, ttl: 255 });
+    fixture.run(2_000);
+    expect(a.sent).toMatchObject([{ packet: { myDiscriminator: 1, yourDiscriminator: 0 } }]);
+    expect(fixture.states).toEqual(["Down", "Init"]);
+  });
+
   test("stay up while the intervals change in both directions", () => {
     const fixture = new SessionPair();
     fixture.run(5_000);

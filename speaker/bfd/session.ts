@@ -42,7 +42,7 @@ export type BfdOutput =
   | { readonly kind: "send"; readonly bytes: Uint8Array }
   /** `isFailure`: the session was up, and the path to the peer or the peer itself failed. */
   | { readonly kind: "changed"; readonly state: BfdState; readonly isFailure: boolean }
-  | { readonly kind: "dropped"; readonly reason: "bfdTtl" };
+  | { readonly kind: "dropped"; readonly reason: "bfdTtl" | "bfdUnknownSession" };
 
 /** Shortest interval between packets while the session isn't up. RFC 5880 section 6.8.3. */
 const SLOW_INTERVAL_MS = 1_000;
@@ -94,8 +94,10 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
       case "packet":
         if (input.ttl < this.#settings.minimumTtl) {
           this.#outputs.push({ kind: "dropped", reason: "bfdTtl" });
-        } else {
+        } else if ([0, this.#settings.discriminator].includes(input.packet.yourDiscriminator)) {
           this.#receive(input.packet, now);
+        } else {
+          this.#discardStale(input.packet, now);
         }
         break;
       case "settings":
@@ -129,6 +131,18 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
     // The peer learns about a new state at once, not after the rest of the interval.
     if (hasChanged || packet.poll) this.#send(now, { isFinal: packet.poll });
     this.#planSending();
+  }
+
+  /**
+   * Discards a packet for a former session of this node (RFC 5880 section 6.8.6). While its session
+   * is down, FRR never forgets the last discriminator (`bfd_recvtimer_cb` in bfdd/bfd.c), so a
+   * passive end would wait forever. It takes the active role for one packet instead.
+   */
+  #discardStale(packet: BfdPacket, now: Instant): void {
+    this.#outputs.push({ kind: "dropped", reason: "bfdUnknownSession" });
+    const isSilent = this.#state === "Down" && this.#sendAt === undefined;
+    const maySend = now >= this.#sentAt + SLOW_INTERVAL_MS;
+    if (isSilent && maySend && packet.state === "Down") this.#send(now);
   }
 
   #timeout(now: Instant): void {

@@ -59,7 +59,9 @@ const DROPPED = {
     "Turn off BFD authentication on the router, because Herald doesn't support it.",
   bfdTtl:
     "The router's BFD packets come from too far away. If there are other routers in between, " +
-    "set ebgpMultiHop in the BGPPeer, and lower minimumTtl in the BFDProfile.",
+    "set ebgpMultiHop in the BGPPeer, and check minimumTtl in the BFDProfile.",
+  /** This is normal for a moment after a restart. */
+  bfdUnknownSession: undefined,
 } as const;
 
 export class BfdSockets {
@@ -223,28 +225,22 @@ export class BfdSockets {
           this.#failures.record(error, "bfdReceive");
           return;
         }
-        const [session] = this.#sessionsWith(received?.from, listenerKey);
+        const session = this.#sessionWith(received?.from, listenerKey);
         this.#drop("bfdMalformed", session);
       }
     }
   }
 
-  #sessionsWith(address: string | undefined, listenerKey: string): RunningSession[] {
-    return [...this.#sessions.values()].filter(
+  #sessionWith(address: string | undefined, listenerKey: string): RunningSession | undefined {
+    return [...this.#sessions.values()].find(
       (session) => session.peer.address === address && session.listenerKey === listenerKey,
     );
   }
 
-  /**
-   * Passes a packet to its session. The session is found by the sender's address, and by our
-   * discriminator if the sender already knows it. RFC 5880 section 6.3.
-   */
+  /** Passes a packet to the session with its sender, which checks the discriminator. */
   #deliver(listenerKey: string, { from, ttl, bytes }: ReceivedBfdPacket, now: Instant): void {
     const packet = decodeBfdPacket(bytes);
-    const { yourDiscriminator } = packet;
-    const session = this.#sessionsWith(from, listenerKey).find(
-      ({ discriminator }) => yourDiscriminator === 0 || yourDiscriminator === discriminator,
-    );
+    const session = this.#sessionWith(from, listenerKey);
     if (session?.sender === undefined) {
       this.#system.dropped("bfdUnknownSession");
       return;

@@ -92,7 +92,7 @@ spec:
                   type: boolean
                 minimumTtl:
                   description: >-
-                    Minimum TTL of incoming packets in a multihop session. Defaults to 254.
+                    Minimum TTL of incoming packets in a multihop session. Defaults to 1.
                   type: integer
                   format: int32
                   minimum: 1

@@ -33,7 +33,8 @@ const RECEIVE: Bounds = { ...INTERVAL, absent: 300 };
 const TRANSMIT: Bounds = { ...INTERVAL, absent: 300 };
 const ECHO: Bounds = { ...INTERVAL, absent: 50 };
 const MULTIPLIER: Bounds = { min: 2, max: 255, absent: 3 };
-const TTL: Bounds = { min: 1, max: 254, absent: 254 };
+/** By default, any TTL will do, as in FRR with `ebgp-multihop`. BIRD starts with a TTL of 64. */
+const TTL: Bounds = { min: 1, max: 254, absent: 1 };
 
 /** Reads the spec of a profile. An invalid field adds an error and gets its default. */
 export function readBfdProfile(

@@ -365,7 +365,7 @@ describe("a BFDProfile", () => {
       detectMultiplier: 3,
       echoMode: false,
       passiveMode: false,
-      minimumTtl: 254,
+      minimumTtl: 1,
     });
   });
 
