@@ -98,6 +98,7 @@ async function openRouter(name: string, address: string, namespace: string): Pro
               password: undefined,
               maxSilenceMs: 0,
             },
+            hasHoldTime: false,
             settings: {
               asn: 64_512,
               peerAsn: 64_513,

@@ -37,6 +37,10 @@ export const Reason = {
 /** The Cease subcodes that can carry a shutdown communication. */
 const WITH_TEXT: readonly number[] = [2, 4];
 
+/** The advice for a clash of router IDs, whichever end notices it. */
+export const SET_ROUTER_ID =
+  "Set routerID in the BGPPeer to an ID that no other router or node has";
+
 /** Descriptions for users, by "code/subcode" or by code. */
 const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "1/1": "connection not synchronized",
@@ -46,7 +50,7 @@ const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "2/1": "unsupported version",
   "2/2":
     "wrong ASN: check myASN, localASN and peerASN, and the neighbor's remote ASN on the router",
-  "2/3": "bad BGP identifier: check routerID, which must be unique",
+  "2/3": `bad BGP identifier. ${SET_ROUTER_ID}`,
   "2/4": "unsupported optional parameter",
   "2/6": "unacceptable hold time",
   "2/7": "unsupported capability",

@@ -511,14 +511,14 @@ describe("the end of a BGP session", () => {
     expect(fixture.timeout().kinds).toEqual(["connect"]);
   });
 
-  test("doesn't announce a family that the router doesn't accept, and says so", () => {
+  test("sends no route and no End-of-RIB of a family that the router rejects, and says so", () => {
     const fixture = new SessionWithRouter({ families: ["IPv4", "IPv6"] }, [
       route("192.0.2.1/32"),
       route("fd01::1/128"),
     ]);
-    fixture.establish({ families: ["IPv4"] });
+    const [, ...endsOfRib] = hex(fixture.establish({ families: ["IPv4"] }));
+    expect(endsOfRib).toEqual(["00000000"]);
     expect(fixture.session.status).toMatchObject({
-      state: "Established",
       prefixesSent: 1,
       problem:
         "The router doesn't accept IPv6 routes. Activate this address family for the neighbor.",

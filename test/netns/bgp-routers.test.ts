@@ -114,6 +114,7 @@ function planFor(
       password: undefined,
       maxSilenceMs: 180_000,
     },
+    hasHoldTime: false,
     settings: {
       asn: 64_512,
       peerAsn: 64_513,

@@ -20,6 +20,7 @@ describe("a BGPPeer", () => {
       sourceAddress: undefined,
       routerId: undefined,
       holdTimeSeconds: 90,
+      hasHoldTime: false,
       keepaliveTimeSeconds: 30,
       connectTimeSeconds: undefined,
       nodeSelectors: [],

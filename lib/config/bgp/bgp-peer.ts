@@ -55,6 +55,8 @@ export interface BgpPeer {
   readonly routerId: IpAddress | undefined;
   /** 0, or at least 3. */
   readonly holdTimeSeconds: number;
+  /** False if the hold time only follows from the keepalive time, or from its default. */
+  readonly hasHoldTime: boolean;
   /** At most holdTimeSeconds. */
   readonly keepaliveTimeSeconds: number;
   /** The ConnectRetryTime of RFC 4271. Undefined: the session chooses it. */
@@ -254,11 +256,10 @@ function readPassword(field: Fields, errors: FieldErrors): BgpPassword | undefin
 function readTimers(
   holdField: Field,
   keepaliveField: Field,
-): Pick<BgpPeer, "holdTimeSeconds" | "keepaliveTimeSeconds"> {
+): Pick<BgpPeer, "holdTimeSeconds" | "hasHoldTime" | "keepaliveTimeSeconds"> {
   const given = readSeconds(keepaliveField);
-  const hold = Math.trunc(
-    readSeconds(holdField) ?? KEEPALIVES_PER_HOLD * (given ?? DEFAULT_KEEPALIVE_SECONDS),
-  );
+  const givenHold = readSeconds(holdField);
+  const hold = Math.trunc(givenHold ?? KEEPALIVES_PER_HOLD * (given ?? DEFAULT_KEEPALIVE_SECONDS));
   // With a keepalive time of 0, the router would end the session after each hold time.
   const keepalive = Math.trunc(given ?? 0) || Math.trunc(hold / KEEPALIVES_PER_HOLD);
   const isTooShort = hold !== 0 && hold < MIN_HOLD_SECONDS;
@@ -273,7 +274,11 @@ function readTimers(
       `invalid keepalive time of ${keepalive} s: must not exceed the hold time of ${hold} s`,
     );
   }
-  return { holdTimeSeconds: hold, keepaliveTimeSeconds: keepalive };
+  return {
+    holdTimeSeconds: hold,
+    hasHoldTime: givenHold !== undefined,
+    keepaliveTimeSeconds: keepalive,
+  };
 }
 
 function readConnectTime(field: Field): number | undefined {

@@ -27,6 +27,7 @@ function to(address: string): SessionPlan {
       maxSilenceMs: 180_000,
     },
     settings,
+    hasHoldTime: false,
     routes: new Map(),
   };
 }
@@ -82,5 +83,17 @@ test("rarely reads the node's addresses, because IPVS adds thousands", async () 
   expect(reads).toBe(0);
   await clock.advance(60_000);
   expect(reads).toBeGreaterThan(0);
+  sessions.stop({ keepsRoutes: false });
+});
+
+test("a field that is added to the target later reaches running sessions too", async () => {
+  const router = new FakeRouter(64_513);
+  const { clock, sessions } = sessionsWith(router);
+  const plan = to("172.20.0.1");
+  for (const target of [plan.target, { ...plan.target, tcpMss: 1200 }]) {
+    sessions.replace(new Map([["router", { ...plan, target }]]));
+    await clock.advance(3_000);
+  }
+  expect(router.connections).toMatchObject([{ target: { tcpMss: 1200 } }]);
   sessions.stop({ keepsRoutes: false });
 });

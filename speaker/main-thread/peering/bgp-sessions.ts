@@ -24,6 +24,8 @@ import type {
 export interface SessionPlan {
   readonly target: RouterTarget;
   readonly settings: SessionSettings;
+  /** See `BgpPeer`. */
+  readonly hasHoldTime: boolean;
   readonly routes: Routes;
 }
 
@@ -301,15 +303,13 @@ class PeerSession {
 }
 
 /**
- * A text that is equal for all plans that one session can follow. A new hold time replaces the
- * session only with graceful restart, because only then does the replacement lose no traffic.
+ * A text that is equal for all plans that one session can follow. A change of any field needs a new
+ * session, except for the timers that aren't negotiated, and what follows from those.
  */
-function identityOf(plan: SessionPlan): string {
-  const { target, settings } = plan;
-  const holdTimeSeconds = settings.gracefulRestart ? settings.holdTimeSeconds : 0;
+function identityOf({ target, settings, hasHoldTime }: SessionPlan): string {
+  const holdTimeSeconds = hasHoldTime ? settings.holdTimeSeconds : undefined;
   return JSON.stringify([
-    pathOf(plan),
-    target.password,
+    { ...target, maxSilenceMs: 0 },
     { ...settings, holdTimeSeconds, connectTimeSeconds: 0, keepaliveTimeSeconds: 0 },
   ]);
 }

@@ -81,7 +81,10 @@ export class FakeRouter {
 
   #onMessage({ type, body }: Message, connection: Connection): void {
     const { events, routes } = connection;
-    const reply = (bytes: Uint8Array): void => queueMicrotask(() => events.onReceived(bytes));
+    const reply = (bytes: Uint8Array): void =>
+      queueMicrotask(() => {
+        if (this.connections.includes(connection)) events.onReceived(bytes);
+      });
     if (type === MessageType.open) {
       connection.open = decodeOpen(body);
       reply(

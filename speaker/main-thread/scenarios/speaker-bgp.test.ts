@@ -145,11 +145,11 @@ describe("a speaker with a BGP peer", () => {
     expect(cluster.router.connections).toContain(first);
   });
 
-  test("keeps the session for new timers, and replaces it node by node if it must", async () => {
+  test("replaces the session node by node for a hold time, but for no other timer", async () => {
     const before = [...cluster.router.connections];
     const kept = (): boolean[] =>
       before.map((connection) => cluster.router.connections.includes(connection));
-    const timers = { holdTime: "30s", keepaliveTime: "1s", connectTime: "1s" };
+    const timers = { keepaliveTime: "1s", connectTime: "1s" };
     cluster.api.put(bgpPeers, {
       metadata: { name: "router", namespace },
       spec: { ...spec, ...timers },
@@ -164,7 +164,7 @@ describe("a speaker with a BGP peer", () => {
     expect(sent).toBeGreaterThanOrEqual(25);
     cluster.api.put(bgpPeers, {
       metadata: { name: "router", namespace },
-      spec: { ...spec, ...timers, routerID: "1.1.1.1" },
+      spec: { ...spec, ...timers, holdTime: "30s" },
     });
     await cluster.clock.advance(4_000);
     expect([kept(), cluster.router.connections.length]).toEqual([[false, true], 2]);
@@ -192,7 +192,7 @@ describe("a speaker with a BGP peer", () => {
   test("uses the newest timers when it connects again", async () => {
     cluster.api.put(bgpPeers, {
       metadata: { name: "router", namespace },
-      spec: { ...spec, holdTime: "9s" },
+      spec: { ...spec, keepaliveTime: "3s" },
     });
     await cluster.clock.advance(60_000);
     for (const connection of cluster.router.connections.splice(0)) {
