@@ -428,8 +428,8 @@ export class Lab {
     return this.cluster.partition(nodes, from);
   }
 
-  restore(node: string): Promise<void> {
-    return this.cluster.restore(node);
+  restore(node: string, options?: { readonly kubeProxy: boolean }): Promise<void> {
+    return this.cluster.restore(node, options);
   }
 
   stopApiServer(): Promise<void> {

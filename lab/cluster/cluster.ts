@@ -233,6 +233,7 @@ export class Cluster {
     this.#expectNode(node);
     await setCable(this.state.name, node, "down");
     await this.killAll(node);
+    await this.#order({ kind: "kernelStopped", node });
   }
 
   /**
@@ -335,8 +336,11 @@ export class Cluster {
     await dropMatching(this.state.name, matches);
   }
 
-  /** Ends all faults of a node: network, partition, packet loss, power, kube-proxy, speaker. */
-  async restore(node: string): Promise<void> {
+  /**
+   * Ends all faults of a node: network, partition, packet loss, power, kube-proxy, speaker. With
+   * `kubeProxy: false`, a stopped kube-proxy waits for the next call.
+   */
+  async restore(node: string, { kubeProxy = true } = {}): Promise<void> {
     this.#expectNode(node);
     const { name } = this.state;
     const speaker = this.processes.find(`speaker-${node}`);
@@ -345,7 +349,7 @@ export class Cluster {
     await mendLink(name, node);
     await setCable(name, node, "up");
     await reconfigureHost(name, this.#routedHosts(), node);
-    if (!this.processes.isRunning(`kube-proxy-${node}`)) {
+    if (kubeProxy && !this.processes.isRunning(`kube-proxy-${node}`)) {
       startKubeProxy(this.folder, this.state, this.processes, node);
     }
     await this.#order({ kind: "speaker", node, action: "start" });

@@ -8,6 +8,7 @@
 
 import { rmSync } from "node:fs";
 import { createServer } from "node:http";
+import { uptime } from "node:os";
 import { join } from "node:path";
 import { ipsOf, BACKEND_HOST, type Host, hostsOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";
@@ -40,6 +41,7 @@ export type KubeletCommand =
   | { readonly kind: "power"; readonly node: string; readonly on: boolean }
   | { readonly kind: "reach"; readonly node: string; readonly on: boolean }
   | { readonly kind: "speaker"; readonly node: string; readonly action: "crash" | "stop" | "start" }
+  | { readonly kind: "kernelStopped"; readonly node: string }
   | { readonly kind: "ping" };
 
 /** A stopped backend continues to answer for this time, while its endpoints are removed. */
@@ -68,6 +70,8 @@ class KubeletSimulator {
   readonly #powerCuts = new Map<string, number>();
   /** When a pod's mark gets reverted (Unix milliseconds). */
   readonly #revertAt = new Map<string, number>();
+  /** For each node that has lost power: this machine's uptime at that moment, in seconds. */
+  readonly #bootedAt = new Map<string, number>();
   readonly #heldSpeakers = new Set<string>();
 
   constructor(state: LabState, folder: LabFolder) {
@@ -92,6 +96,8 @@ class KubeletSimulator {
     if (order.kind === "reach") {
       reporter.reachable = order.on;
       if (order.on) await this.#resume(order.node, reporter);
+    } else if (order.kind === "kernelStopped") {
+      this.#bootedAt.set(order.node, uptime());
     } else if (order.kind === "power") {
       await this.#setPower(order.node, reporter, order.on);
     } else {
@@ -256,6 +262,7 @@ class KubeletSimulator {
         kubeconfig,
         volumes,
         processes: this.#processes,
+        bootedAt: () => this.#bootedAt.get(host.name),
         changed: () => this.#play(uid),
       });
       this.#programs.set(uid, running);

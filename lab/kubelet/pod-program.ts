@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { Cgroup } from "../cluster/cgroups.ts";
 import {
@@ -44,6 +44,8 @@ export interface PodProgramOptions {
   readonly processes: ProcessTable;
   /** Directories that stand for the pod's volumes, by the path where the pod has them. */
   readonly volumes: ReadonlyMap<string, string>;
+  /** This machine's uptime when the node rebooted, in seconds. Undefined if it never did. */
+  readonly bootedAt: () => number | undefined;
   /** Called when readiness or the number of restarts changed. */
   readonly changed: () => void;
 }
@@ -124,7 +126,8 @@ export class PodProgram {
   /** Only Herald's pods get the requests and limits that they ask for. */
   #argv(): readonly string[] {
     const { lab, pod, program } = this.#options;
-    const argv = [...(this.#override.command ?? [NODE, program]), ...this.#args];
+    const command = this.#override.command ?? [NODE, program];
+    const argv = [...withUptimeSince(this.#options.bootedAt()), ...command, ...this.#args];
     const resources = pod.spec.containers[0]?.resources ?? {};
     if (componentOf(pod) === undefined || Object.keys(resources).length === 0) return argv;
     const cgroup = new Cgroup(lab, this.#name);
@@ -224,6 +227,12 @@ export class PodProgram {
     }
     return value;
   }
+}
+
+/** The start of a command that sees its node's uptime, if the kernel has time_namespaces(7). */
+function withUptimeSince(bootedAt: number | undefined): string[] {
+  if (bootedAt === undefined || !existsSync("/proc/self/ns/time")) return [];
+  return ["unshare", "--time", `--boottime=-${Math.floor(bootedAt)}`];
 }
 
 /**

@@ -293,6 +293,8 @@ function createBgpAnnouncer(context: Context, reporters: Reporters): BgpAnnounce
     ...statusOptions,
     connect: options.connectToRouter,
     forwarding: options.forwarding,
+    uptimeMs: options.uptimeMs,
+    hasSpeaker: (node) => context.speakerPods?.has(node) ?? true,
     registry: options.metrics.registry,
     pools: informers.pools,
     nodes: informers.nodes,

@@ -56,6 +56,8 @@ export interface SpeakerOptions {
    * instance for layer 2.
    */
   readonly forwarding: ForwardingWait;
+  /** For how long the kernel had been running when this process started. */
+  readonly uptimeMs: number;
   readonly openTestSockets: TestSystem["openTestSockets"];
   readonly startPacketThread: (
     onMessage: (message: FromPacketThread) => void,

@@ -16,6 +16,7 @@ class Speaker {
   /** The ports for which kube-proxy has no rule yet. */
   readonly missingRules = new Set<number>();
   changes = 0;
+  isUnfit = false;
   readonly #advertisement: object;
   readonly #timing: RouteTiming;
 
@@ -34,6 +35,7 @@ class Speaker {
     const announcements = this.#timing.choose(services, {
       config: parseConfig({ pools, l2Advertisements: [] }).config,
       bgp: parseBgp({ pools, advertisements }, "any").config,
+      isUnfit: this.isUnfit,
       node: { name: "node1", labels: {}, networkUnavailable: false },
       options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },
     });
@@ -62,7 +64,7 @@ function service(port: number, policy: "Local" | "Cluster", ...nodes: string[]):
 
 const GIT = service(22, "Cluster", "node3");
 const PREFERRED = { localPref: 0, asPathPrepend: 0 };
-const BACKUP = { localPref: 5, asPathPrepend: 15 };
+const BACKUP = { localPref: 4, asPathPrepend: 20 };
 
 test("doesn't count terminating pods while others on this node are ready", async () => {
   const speaker = new Speaker({ weightByPods: true });
@@ -82,7 +84,7 @@ test.each([
   [
     "serves neither",
     [GIT, service(25, "Local", "node2"), service(80, "Local", "node3")],
-    { localPref: 3, asPathPrepend: 17 },
+    { localPref: 2, asPathPrepend: 24 },
   ],
 ])("ranks the route to a shared IP from a node that %s", (_, services, attributes) => {
   expect(new Speaker().routes(...services)).toMatchObject([attributes]);
@@ -129,4 +131,17 @@ test("a backup route stays one until kube-proxy forwards to the new pod", async 
   await speaker.clock.advance(100);
   expect(speaker.changes).toBe(1);
   expect(speaker.routes(GIT, rolling)).toMatchObject([PREFERRED]);
+});
+
+test("an unfit node sends all its routes as backups, and ranks last only within its tier", () => {
+  const speaker = new Speaker({ aggregationLength: 24 });
+  speaker.isUnfit = true;
+  const ofBestTier = { localPref: 9, asPathPrepend: 11 };
+  expect(speaker.routes(service(80, "Local", "node1"))).toMatchObject([ofBestTier, ofBestTier]);
+  expect(
+    speaker.routes(service(25, "Local", "node2"), service(80, "Local", "node1")),
+  ).toMatchObject([
+    { length: 32, asPathPrepend: BACKUP.asPathPrepend + 1 },
+    { length: 24, ...ofBestTier },
+  ]);
 });

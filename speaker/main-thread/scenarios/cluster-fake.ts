@@ -234,6 +234,7 @@ export class Cluster {
         forwarding: new ForwardingWait({
           isForwarded: ({ address }) => !this.unforwarded.has(`${node} ${address}`),
         }),
+        uptimeMs: Infinity,
         // The threads report no networks, so there are no tests.
         openTestSockets: () => [new FakePacketNetwork().open(), new FakePacketNetwork().open()],
         listeners: [],

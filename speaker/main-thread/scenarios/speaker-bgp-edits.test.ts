@@ -42,3 +42,16 @@ test("a clash of router IDs advises routerID, and not another source address", a
   const advice = { lastError: expect.stringMatching(/same router ID .* Set routerID [^.]+\.$/) };
   expect(sessionStates(cluster)).toMatchObject([advice, advice]);
 });
+
+test("a NotReady node steps back only when a Ready one has a peer", async () => {
+  const labels = { rack: "a" };
+  const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
+  const verdicts = (): unknown[] =>
+    cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
+  cluster.api.put(nodes, { metadata: { name: "node1", labels }, status });
+  await edit({ nodeSelectors: [{ matchLabels: labels }] });
+  await cluster.clock.advance(10_000);
+  expect(verdicts()).toEqual([]);
+  await edit({});
+  expect(verdicts()).toMatchObject([{ fields: { reason: "NotReady" } }]);
+});
