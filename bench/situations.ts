@@ -3,9 +3,11 @@
  * isn't the client served? Both labs run at the same time, so both have the same load.
  *
  * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
- * each situation, and reports the median. `--only=bgp` selects all situations with BGP.
+ * each situation, and reports the median. `--only=bgp` selects all situations with BGP, and
+ * `--only=bgp-nodes` those in which a node or a speaker fails. To record the results, pass the same
+ * options to `node bench/main.ts situations`.
  */
-import { BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
+import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/scene/testbed.ts";
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
 import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
@@ -27,6 +29,7 @@ for (const result of results) {
 
 function situationsNamed(name: string): readonly Situation[] {
   if (name === "bgp") return BGP_SITUATIONS;
+  if (name === "bgp-nodes") return BGP_NODE_SITUATIONS;
   const situation = all.find((each) => each.name === name);
   if (situation) return [situation];
   const known = all.map((each) => each.name).join(", ");
@@ -58,14 +61,23 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
   outcomes.sort((a, b) => a.outageMs - b.outageMs);
   const median = outcomes[Math.floor(outcomes.length / 2)];
   if (median === undefined) return;
-  printFigure({
+  const { name } = testbed.loadBalancer;
+  const figure = {
     bench: "situations",
     case: situation.title,
-    metric: testbed.loadBalancer.name,
-    value: Math.round(median.outageMs / 100) / 10,
     unit: "s",
     samples: outcomes.length,
     ...(median.notServed === undefined ? {} : { gaveUp: true }),
     ...(median.unmet === undefined ? {} : { note: median.unmet }),
-  });
+  } as const;
+  printFigure({ ...figure, metric: name, value: secondsOf(median.outageMs) });
+  // With ECMP, only some connections fail, so the failures can last longer than their sum.
+  if (BGP_NODE_SITUATIONS.includes(situation)) {
+    const value = secondsOf(median.lastFailureMs);
+    printFigure({ ...figure, metric: `${name}, last failure`, value });
+  }
+}
+
+function secondsOf(ms: number): number {
+  return Math.round(ms / 100) / 10;
 }

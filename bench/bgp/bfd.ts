@@ -13,7 +13,7 @@ import { BACKEND_HOST } from "../../lab/cluster/hosts.ts";
 import { eventually } from "../../lab/eventually.ts";
 import { CLIENT, Lab } from "../../lab/lab.ts";
 import { nodeNamed } from "../../lab/resources.ts";
-import { fileOfGuide, Frr, nextHops } from "../../test/lab/bgp/routers.ts";
+import { fileOfGuide, Frr, nextHops, withoutHoldTime } from "../../test/lab/bgp/routers.ts";
 import { app } from "../../test/lab/walkthrough/manifests.ts";
 import { printFigure } from "../figure.ts";
 import { median } from "../median.ts";
@@ -77,7 +77,11 @@ try {
     spec: { detectMultiplier: 3, receiveInterval: INTERVAL_MS, transmitInterval: INTERVAL_MS },
   };
   await lab.apply(
-    [fileOfGuide("bgp.yaml"), JSON.stringify(profile), app({ name: "bench" })].join("\n---\n"),
+    [
+      withoutHoldTime(fileOfGuide("bgp.yaml")),
+      JSON.stringify(profile),
+      app({ name: "bench" }),
+    ].join("\n---\n"),
   );
   await lab.kubectl([
     "patch",

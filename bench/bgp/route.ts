@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { checkHeraldBuilt } from "../../lab/cluster/herald-workloads.ts";
 import { BACKEND_HOST, CONTROL_HOST } from "../../lab/cluster/hosts.ts";
 import { CLIENT, Lab } from "../../lab/lab.ts";
-import { Bird, fileOfGuide, Frr } from "../../test/lab/bgp/routers.ts";
+import { Bird, fileOfGuide, Frr, withoutHoldTime } from "../../test/lab/bgp/routers.ts";
 import { app } from "../../test/lab/walkthrough/manifests.ts";
 
 /** The routers accept a larger range than in the guide, because 10,000 addresses are announced. */
@@ -28,7 +28,7 @@ try {
   await routers[0].start(forMany(fileOfGuide("frr.conf")));
   await routers[1].start(forMany(fileOfGuide("bird.conf")));
   await lab.apply(
-    `${forMany(fileOfGuide("bgp.yaml"))}---\n${JSON.stringify(bird)}\n---\n` +
+    `${forMany(withoutHoldTime(fileOfGuide("bgp.yaml")))}---\n${JSON.stringify(bird)}\n---\n` +
       app({ name: "bench", annotations: { "metallb.io/loadBalancerIPs": "10.128.255.1" } }),
   );
   await lab.kubectl(["rollout", "status", "deployment/bench", "--timeout=60s"]);

@@ -10,7 +10,7 @@ import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
-import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters } from "./routers.ts";
+import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters, withoutHoldTime } from "./routers.ts";
 
 /** Well below the hold time: it lets routers use a dead node for at least 60 seconds. */
 const BEFORE_HOLD_TIME = { timeoutMs: 30_000 };
@@ -60,8 +60,8 @@ describe.skipIf(reason !== undefined)(
           };
           await lab().apply(
             [
-              fileOfGuide("bgp.yaml"),
-              fileOfGuide("bfd.yaml"),
+              withoutHoldTime(fileOfGuide("bgp.yaml")),
+              withoutHoldTime(fileOfGuide("bfd.yaml")),
               JSON.stringify(second),
               app({ name: "web", replicas: 1 }),
             ].join("\n---\n"),

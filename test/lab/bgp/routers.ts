@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Lab } from "../../../lab/lab.ts";
-import { poll } from "../../../lab/poll.ts";
+import { pause, poll } from "../../../lab/poll.ts";
 import { CHECKOUT } from "../../../lab/programs.ts";
 import { pageBlocks } from "../page-commands.ts";
 
@@ -30,6 +30,11 @@ export function fileOfGuide(title: string): string {
   ).find(({ file }) => file === title)?.text;
   if (text === undefined) throw new Error(`The guide has no file ${title}.`);
   return Object.entries(IN_LAB).reduce((all, [word, inLab]) => all.replaceAll(word, inLab), text);
+}
+
+/** A file of the guide without its `holdTime`, so that the default of 90 s applies. */
+export function withoutHoldTime(manifest: string): string {
+  return manifest.replace(/^ *holdTime:.*\n/m, "");
 }
 
 /** The ECMP next hops of the route to an address in a host's kernel, sorted. */
@@ -157,6 +162,14 @@ export class Bird {
         ...command.split(" "),
       ])
     ).stdout;
+  }
+
+  /** Pauses the daemon for this time. The kernel keeps forwarding. */
+  async pause(ms: number): Promise<void> {
+    const pid = Number(readFileSync(`${this.#base}.pid`, "utf8"));
+    process.kill(pid, "SIGSTOP");
+    await pause(ms);
+    process.kill(pid, "SIGCONT");
   }
 
   stop(): Promise<void> {

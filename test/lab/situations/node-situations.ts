@@ -4,6 +4,8 @@ import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { Connections } from "../../../lab/observers/connections.ts";
 import { pause, poll } from "../../../lab/poll.ts";
+import { nextHops } from "../bgp/routers.ts";
+import { expectNextHops, ROUTER } from "./bgp/routed-network.ts";
 import { cachedHosts, leadersOf, recordAnnouncements } from "./client/wire.ts";
 import { dropFrom, dropTo, powerOff, replayDatagrams, split, throttle } from "./scene/faults.ts";
 import { addAddresses } from "./scene/networks.ts";
@@ -39,6 +41,31 @@ export const NODE_SITUATIONS: readonly Situation[] = [
       };
     },
     watchSeconds: 15,
+  },
+  {
+    name: "reboot",
+    title: "A former leader boots, and its kube-proxy is 10 s late",
+    async fault(scene, client) {
+      const {
+        lab,
+        testbed,
+        vips: [vip = ""],
+      } = scene;
+      const node = await scene.busiestNode();
+      await powerOff(scene, node);
+      await client.untilServed(SETUP_MS);
+      scene.startClock();
+      await lab.restore(node, { kubeProxy: false });
+      await testbed.untilSpeakersReady([node]);
+      await pause(10_000);
+      const early = await nextHops(lab, ROUTER, vip);
+      await lab.restore(node);
+      return async () => {
+        if (scene.mode !== "bgp") return;
+        assert.ok(!early.includes(testbed.addressOf(node)), "the router used the node too early");
+        await expectNextHops(scene, lab.nodes.length);
+      };
+    },
   },
   {
     name: "partition",

@@ -5,7 +5,7 @@
 import { silenceSwitch } from "../../../lab/cluster/link-faults.ts";
 import { HOSTNAME_LABEL } from "../../../lab/kubelet/pods.ts";
 import { pause } from "../../../lab/poll.ts";
-import { powerOff } from "./scene/faults.ts";
+import { powerOff, replaceSpeakers } from "./scene/faults.ts";
 import type { SituationScene } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";
 
@@ -14,6 +14,29 @@ const APP = "on-nodes";
 const selector = { app: APP };
 
 export const POD_SITUATIONS: readonly Situation[] = [
+  {
+    name: "pod-power-loss",
+    title: "A node with one of two pods loses power",
+    findings: ["warning NodeDown"],
+    services: { ipv4Only: true, spec: { selector } },
+    network: runPods,
+    fault: (scene) => powerOff(scene, "node1"),
+    watchSeconds: 5,
+  },
+  {
+    name: "upgrade-then-power-loss",
+    title: "After an upgrade, a node with one of two pods loses power",
+    findings: ["warning NodeDown"],
+    services: { ipv4Only: true, spec: { selector } },
+    network: runPods,
+    async fault(scene) {
+      await replaceSpeakers(scene);
+      await pause(3_000);
+      scene.startClock();
+      await powerOff(scene, "node1");
+    },
+    watchSeconds: 5,
+  },
   {
     name: "pause",
     title: "A node with one of two pods pauses for 2 s",

@@ -47,6 +47,8 @@ export interface Situation {
 export interface Outcome {
   /** Time in which at least one VIP wasn't served. */
   readonly outageMs: number;
+  /** Time until the last connection that failed. */
+  readonly lastFailureMs: number;
   /** Set if the client still wasn't served at the end. */
   readonly notServed: string | undefined;
   /** Set if the fault's expectation wasn't met. */
@@ -134,7 +136,12 @@ async function play(
   const remainingMs = Math.max(0, Math.round(deadline - performance.now()));
   const notServed =
     situation.clientFails === true ? undefined : await failureOf(client.untilServed(remainingMs));
-  return { outageMs: client.outageMs(scene.clockStartMs), notServed, unmet };
+  return {
+    outageMs: client.outageMs(scene.clockStartMs),
+    lastFailureMs: client.lastFailureMs(scene.clockStartMs),
+    notServed,
+    unmet,
+  };
 }
 
 async function checkWord(

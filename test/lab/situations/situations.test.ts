@@ -6,13 +6,23 @@ import { NODES, SITUATIONS } from "./situations.ts";
 
 /** Twice the longest wait that Herald allows itself: the hold during an announced restart. */
 const BUDGET_MS = 40_000;
-/** The benchmark runs all situations. test/lab/leadership/ has stricter tests of these. */
-const TESTED_ELSEWHERE = ["power-loss", "node-returns", "crash", "clean-stop"];
-/** test/lab/bgp/ has tests of restarts and upgrades. */
-const TESTED_WITH_BGP = ["bgp-resets", "bgp-router-link-bfd"];
+/** The benchmark runs all situations. test/lab/leadership/ has stricter tests of such faults. */
+const TESTED_ELSEWHERE = [
+  "power-loss",
+  "pod-power-loss",
+  "upgrade-then-power-loss",
+  "node-returns",
+  "reboot",
+  "crash",
+  "clean-stop",
+  "upgrade",
+];
+/** A reboot starts with a power loss. test/lab/bgp/ has tests of BFD, restarts, and upgrades. */
+const TESTED_WITH_BGP = ["bgp-reboot", "bgp-stopped-agent"];
+const RUNS_ALL = process.env["HERALD_SITUATIONS"] === "all";
 const TESTED = [
-  ...SITUATIONS.filter(({ name }) => !TESTED_ELSEWHERE.includes(name)),
-  ...BGP_SITUATIONS.filter(({ name }) => TESTED_WITH_BGP.includes(name)),
+  ...SITUATIONS.filter(({ name }) => RUNS_ALL || !TESTED_ELSEWHERE.includes(name)),
+  ...BGP_SITUATIONS.filter(({ name }) => RUNS_ALL || TESTED_WITH_BGP.includes(name)),
 ];
 
 describeOnTestbed(

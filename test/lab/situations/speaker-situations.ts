@@ -5,7 +5,7 @@ import { Connections } from "../../../lab/observers/connections.ts";
 import { pause } from "../../../lab/poll.ts";
 import { type CapturedAnnouncement, recordAnnouncements } from "./client/wire.ts";
 import { leadsNothing } from "./node-situations.ts";
-import { breakUpgrade, closeMembershipPort, throttle } from "./scene/faults.ts";
+import { breakUpgrade, closeMembershipPort, replaceSpeakers, throttle } from "./scene/faults.ts";
 import type { SituationScene } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";
 
@@ -18,6 +18,9 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     title: "The leader's speaker crashes and restarts, and open connections stay open",
     async fault(scene) {
       const { lab, testbed } = scene;
+      // A router rehashes open connections when it loses a next hop.
+      if (scene.mode === "bgp") return lab.crashSpeaker(await scene.busiestNode());
+
       const [[address, leader] = ["", ""]] = await scene.leaders();
       const connections = await Connections.open({ lab, address, tcpPort: 80 });
       scene.onUndo(() => connections.stop());
@@ -44,6 +47,12 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
       await scene.lab.stopSpeaker(leader);
       return leadsNothing(scene, leader);
     },
+  },
+  {
+    name: "upgrade",
+    title: "A rolling update replaces the speakers",
+    fault: replaceSpeakers,
+    watchSeconds: 2,
   },
   {
     name: "stuck-upgrade",

@@ -5,8 +5,9 @@ import { batch } from "../../../../lab/cluster/topology.ts";
 import { eventually } from "../../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
 import { CLIENT } from "../../../../lab/lab.ts";
-import { Bird, fileOfGuide, Frr, nextHops } from "../../bgp/routers.ts";
+import { Bird, fileOfGuide, Frr, nextHops, withoutHoldTime } from "../../bgp/routers.ts";
 import { type SituationScene, SETUP_MS } from "../scene/scene.ts";
+import type { Situation } from "../situation.ts";
 
 /** The nodes' default gateway. */
 export const ROUTER = CLIENT;
@@ -55,18 +56,55 @@ export function birdOf({ lab }: SituationScene): Router {
   };
 }
 
-/**
- * Starts the router with the client behind it, and advertises all pools to it.
- *
- * @param bfd the BGPPeer has the guide's BFDProfile
- */
-export async function routeOverBgp(
-  scene: SituationScene,
-  router: Router,
-  bfd = false,
-): Promise<void> {
+/** The BGPPeer: without timers, as in the guide's first example, or with the guide's BFDProfile. */
+export type Peer = "default" | "guide" | "bfd";
+
+export interface Routing {
+  readonly peer: Peer;
+  /** The default is `frrFor(peer)`. */
+  readonly router?: (scene: SituationScene) => Router;
+  /** Number of nodes that advertise the VIPs before the fault. The default is all. */
+  readonly hops?: number;
+}
+
+/** FRR with dynamic neighbors, and with BFD if the peer has it. */
+export function frrFor(peer: Peer): (scene: SituationScene) => Router {
+  return (scene) => frrOf(scene, peer === "bfd" ? fileOfGuide("frr-bfd.conf") : "");
+}
+
+/** The same situation in BGP mode. Its fault starts when the router has all next hops. */
+export function behindRouter(situation: Situation, routing: Routing): Situation {
+  const { peer, router = frrFor(peer), hops } = routing;
+  // MetalLB's native mode has neither BFD nor IPv6. The pool is that of the guide.
+  const prefixes = { ipv4: "192.168.10.", ipv6: "" };
+  return {
+    ...situation,
+    isHeraldOnly: peer === "bfd",
+    services: { ...situation.services, mode: "bgp", ipv4Only: true, prefixes },
+    client: REMOTE_CLIENT,
+    cache: "keep",
+    async network(scene) {
+      await routeOverBgp(scene, router(scene), peer);
+      await situation.network?.(scene);
+    },
+    async fault(scene, client) {
+      await untilNextHops(scene, hops ?? scene.lab.nodes.length);
+      if (peer === "bfd") await untilBfdIsUp(scene);
+      scene.startClock();
+      return situation.fault?.(scene, client);
+    },
+  };
+}
+
+/** Starts the router with the client behind it, and advertises all pools to it. */
+async function routeOverBgp(scene: SituationScene, router: Router, peer: Peer): Promise<void> {
   const { lab } = scene;
   await addRemoteClient(scene);
+  // All scenes have the same VIPs. The conntrack entry of a failed connection of an earlier one
+  // would also make a new connection from that port fail.
+  for (const node of lab.nodes) {
+    await lab.exec(node, ["conntrack", "--delete", "--src=198.51.100.2"]);
+  }
   // Otherwise, Linux sends everything from one address over the same node.
   await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 1);
   scene.onUndo(() => router.stop());
@@ -75,12 +113,23 @@ export async function routeOverBgp(
   scene.onUndo(() => lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]));
   const metadata = { name: "router", namespace: HERALD_NAMESPACE };
   const advertisement = { apiVersion: "metallb.io/v1beta1", kind: "BGPAdvertisement", metadata };
-  const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: scene.testbed.addressOf(ROUTER) };
-  const peer = { apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata, spec };
-  await lab.apply(
-    [JSON.stringify(advertisement), bfd ? fileOfGuide("bfd.yaml") : JSON.stringify(peer)].join(
-      "\n---\n",
-    ),
+  await lab.apply(`${manifestOf(peer)}\n---\n${JSON.stringify(advertisement)}`);
+}
+
+function manifestOf(peer: Peer): string {
+  if (peer === "bfd") return fileOfGuide("bfd.yaml");
+  const [ofGuide = ""] = fileOfGuide("bgp.yaml").split("---");
+  return peer === "guide" ? ofGuide : withoutHoldTime(ofGuide);
+}
+
+function untilBfdIsUp({ lab }: SituationScene): Promise<void> {
+  const list = ["get", "bgpsessionstates", "-n", HERALD_NAMESPACE];
+  return eventually(
+    async () => {
+      const states = await lab.kubectl([...list, "-o", "jsonpath={.items[*].status.bfdStatus}"]);
+      assert.equal(states, lab.nodes.map(() => "Up").join(" "));
+    },
+    { timeoutMs: SETUP_MS, what: "BFD to be up" },
   );
 }
 
@@ -93,7 +142,7 @@ export async function expectNextHops({ lab, vips }: SituationScene, count: numbe
 }
 
 /** Waits until the router has this many next hops for each VIP. */
-export function untilNextHops(scene: SituationScene, count: number): Promise<void> {
+function untilNextHops(scene: SituationScene, count: number): Promise<void> {
   return eventually(() => expectNextHops(scene, count), {
     timeoutMs: SETUP_MS,
     what: "the router's routes",

@@ -57,6 +57,12 @@ export class Client {
     return failed.reduce((sum, { startMs, endMs }) => sum + endMs - startMs, 0);
   }
 
+  /** Time from this Unix time to the start of the last connection that failed, in ms, or 0. */
+  lastFailureMs(sinceMs: number): number {
+    const last = this.#roundsSince(sinceMs).findLast(({ unserved }) => unserved.length > 0);
+    return last === undefined ? 0 : last.startMs - sinceMs;
+  }
+
   async stop(): Promise<void> {
     await this.#program.stop();
   }

@@ -66,6 +66,14 @@ export function throttle(
   });
 }
 
+/** As the DaemonSet does: the next speaker stops when the last one is ready. */
+export async function replaceSpeakers({ lab, testbed }: SituationScene): Promise<void> {
+  for (const node of lab.nodes) {
+    await testbed.deleteSpeakerPods(node);
+    await testbed.untilSpeakersReady([node]);
+  }
+}
+
 /** Starts an upgrade that stops at this node, because the new speaker doesn't start. */
 export async function breakUpgrade(scene: SituationScene, node: string): Promise<void> {
   const { testbed } = scene;

@@ -6,8 +6,12 @@ import { advertisement, pool } from "../../../../lab/resources.ts";
 import { leadersOf, outputOf } from "../client/wire.ts";
 import { type Testbed, WEB } from "./testbed.ts";
 
+export type Mode = "layer2" | "bgp";
+
 /** The Services of a scene. They use up their pool, so their VIPs are known in advance. */
 export interface ServiceOptions {
+  /** How the nodes announce the VIPs. The default is `layer2`. */
+  readonly mode?: Mode;
   /** The default is 6. */
   readonly count?: number;
   /** By default, each Service has an IPv4 and an IPv6 address. */
@@ -33,6 +37,7 @@ const BATCH_SIZE = 25;
 export class SituationScene {
   readonly testbed: Testbed;
   readonly lab: Lab;
+  readonly mode: Mode;
   readonly services: readonly string[];
   readonly vips: readonly string[];
   /** Unix time in ms from which an outage counts. */
@@ -44,6 +49,7 @@ export class SituationScene {
   constructor(testbed: Testbed, options: ServiceOptions = {}) {
     this.testbed = testbed;
     this.lab = testbed.lab;
+    this.mode = options.mode ?? "layer2";
     const { addresses } = options;
     this.#options = addresses === undefined ? options : { ...options, ipv4Only: true };
     const id = testbed.nextSceneNumber();
@@ -182,14 +188,15 @@ export class SituationScene {
     });
   }
 
-  /** The node that leads the most VIPs. */
+  /** The node that leads the most VIPs. With BGP, all nodes get the same share of the traffic. */
   async busiestNode(): Promise<string> {
+    if (this.mode === "bgp") return "node1";
     return mostFrequent([...(await this.leaders()).values()]);
   }
 
   #advertisement(): string {
     const { advertisement: spec } = this.#options;
-    return spec === "none" ? "" : advertisement(NAME, spec);
+    return spec === "none" || this.mode === "bgp" ? "" : advertisement(NAME, spec);
   }
 
   async #undoFrom(index: number): Promise<void> {

@@ -1,0 +1,178 @@
+/** Situations that only exist with BGP: mostly faults of the router, or of the links to it. */
+import { setCable } from "../../../../lab/cluster/topology.ts";
+import { pause } from "../../../../lab/poll.ts";
+import { Bird } from "../../bgp/routers.ts";
+import { replaceSpeakers } from "../scene/faults.ts";
+import type { SituationScene } from "../scene/scene.ts";
+import type { Situation } from "../situation.ts";
+import { NODES } from "../situations.ts";
+import {
+  behindRouter,
+  birdOf,
+  expectNextHops,
+  frrFor,
+  frrOf,
+  ROUTER,
+  type Router,
+  type Routing,
+} from "./routed-network.ts";
+
+interface RouterSituation
+  extends Pick<Situation, "name" | "title">, Partial<Pick<Routing, "peer" | "router">> {
+  /** The Services have the traffic policy Local, and one pod on node1. */
+  readonly isLocal?: true;
+  /** Starts when the router has all next hops. At the end, it must have them again. */
+  readonly fault: (scene: SituationScene, router: Router) => Promise<unknown>;
+}
+
+const LOCAL_APP = "local";
+/** How often a fault is repeated, because a backoff would grow each time. */
+const REPEATS = 3;
+/** Time between two repetitions. */
+const CALM_MS = 3_000;
+
+const SITUATIONS: readonly RouterSituation[] = [
+  {
+    name: "bgp-resets",
+    title: "BGP: FRR resets its sessions three times",
+    fault: (_scene, frr) => repeat(() => frr.run("clear bgp *")),
+  },
+  {
+    name: "bgp-resets-static",
+    title: "BGP: FRR resets the sessions of its static neighbors three times",
+    router: frrWithStaticNeighbors,
+    fault: (_scene, frr) => repeat(() => frr.run("clear bgp *")),
+  },
+  {
+    name: "bgp-resets-bird",
+    title: "BGP: BIRD resets its sessions three times",
+    router: birdOf,
+    fault: (_scene, bird) => repeat(() => bird.run('restart "node*"')),
+  },
+  {
+    name: "bgp-frr-restarts",
+    title: "BGP: FRR restarts",
+    fault: (_scene, frr) => restart(frr, 0),
+  },
+  {
+    name: "bgp-bird-restarts",
+    title: "BGP: BIRD restarts",
+    router: birdOf,
+    fault: (_scene, bird) => restart(bird, 0),
+  },
+  {
+    name: "bgp-router-away",
+    title: "BGP: BIRD stops for 13 s, until shortly before MetalLB's next attempt",
+    router: birdOf,
+    fault: (_scene, bird) => restart(bird, 13_000),
+  },
+  {
+    name: "bgp-router-pauses",
+    title: "BGP with a hold time of 9 s: BIRD pauses for 20 s",
+    peer: "guide",
+    router: birdOf,
+    fault: ({ lab }) => new Bird(lab, ROUTER).pause(20_000),
+  },
+  {
+    name: "bgp-router-link",
+    title: "BGP: the router's link goes down three times, for 1 s each",
+    fault: (scene) => flap(scene, ROUTER),
+  },
+  {
+    name: "bgp-router-link-bfd",
+    title: "BGP with BFD: the router's link goes down three times, for 1 s each",
+    peer: "bfd",
+    fault: (scene) => flap(scene, ROUTER),
+  },
+  {
+    name: "bgp-node-link",
+    title: "BGP: a node's link goes down three times, for 1 s each",
+    fault: (scene) => flap(scene, "node2"),
+  },
+  {
+    name: "bgp-node-link-bfd",
+    title: "BGP with BFD: a node's link goes down three times, for 1 s each",
+    peer: "bfd",
+    fault: (scene) => flap(scene, "node2"),
+  },
+  {
+    name: "bgp-router-setting",
+    title: "BGP: a new setting of FRR resets its neighbors",
+    router: frrWithStaticNeighbors,
+    fault: (_scene, frr) => configureNeighbors(frr, "neighbor nodes ebgp-multihop 2"),
+  },
+  {
+    name: "bgp-neighbors-shut-down",
+    title: "BGP: FRR's neighbors are shut down for 2 s",
+    router: frrWithStaticNeighbors,
+    async fault(_scene, frr) {
+      await configureNeighbors(frr, "neighbor nodes shutdown");
+      await pause(2_000);
+      await configureNeighbors(frr, "no neighbor nodes shutdown");
+    },
+  },
+  {
+    name: "bgp-upgrade-local",
+    title: "BGP: a rolling update replaces the speakers, and a `Local` Service has one pod",
+    isLocal: true,
+    fault: replaceSpeakers,
+  },
+];
+
+export const ROUTER_SITUATIONS: readonly Situation[] = SITUATIONS.map(situationOf);
+
+function situationOf(situation: RouterSituation): Situation {
+  const { name, title, peer = "default", router = frrFor(peer), isLocal, fault } = situation;
+  const spec = isLocal ? { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } } : {};
+  const hops = isLocal ? 1 : NODES;
+  const plain: Situation = {
+    name,
+    title,
+    services: { spec },
+    async network(scene) {
+      if (!isLocal) return;
+      scene.onUndo(() => scene.testbed.undeploy(LOCAL_APP));
+      await scene.testbed.deploy(LOCAL_APP, "node1");
+    },
+    async fault(scene) {
+      await fault(scene, router(scene));
+      return () => expectNextHops(scene, hops);
+    },
+    watchSeconds: 2,
+  };
+  return behindRouter(plain, { peer, router, hops });
+}
+
+function frrWithStaticNeighbors(scene: SituationScene): Router {
+  const { lab, testbed } = scene;
+  const neighbors = lab.nodes.map((node) => `neighbor ${testbed.addressOf(node)} peer-group nodes`);
+  return frrOf(scene, ["router bgp 64513", ...neighbors, "exit", ""].join("\n"));
+}
+
+function configureNeighbors(frr: Router, line: string): Promise<unknown> {
+  return frr.run("configure terminal", "router bgp 64513", line);
+}
+
+async function repeat(fault: () => Promise<unknown>): Promise<void> {
+  for (let count = 0; count < REPEATS; count++) {
+    if (count > 0) await pause(CALM_MS);
+    await fault();
+  }
+}
+
+async function restart(router: Router, awayMs: number): Promise<void> {
+  await router.stop();
+  await pause(awayMs);
+  await router.start();
+}
+
+/** Both ends lose their carrier. */
+function flap(scene: SituationScene, host: string): Promise<void> {
+  const { name } = scene.lab;
+  scene.onUndo(() => setCable(name, host, "up"));
+  return repeat(async () => {
+    await setCable(name, host, "down");
+    await pause(1_000);
+    await setCable(name, host, "up");
+  });
+}
