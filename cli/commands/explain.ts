@@ -72,7 +72,9 @@ export const explainCommand = buildCommand<ClusterFlags & WatchFlag, [wanted: st
       const found = services
         .filter(({ service }) => keys.includes(service))
         .map((service) => detailsOf(service, problems, view));
-      const fails = found.some(({ problem, lostPods }) => (problem ?? lostPods) !== undefined);
+      const fails = found.some(
+        ({ problem, lostPods, staleRoutes }) => (problem ?? lostPods ?? staleRoutes) !== undefined,
+      );
       return {
         data: found.length === 1 ? (found[0] ?? {}) : found,
         blocks: sections(...found.map((service) => describe(service, view.snapshot.at))),

@@ -64,8 +64,9 @@ export function fakeCluster({ nodes: nodeCount, services: count, down }: FakeClu
     pools: [pool("office", "192.168", layer2.length), pool("public", "198.18", routed.length)],
     l2Advertisements: [resource("layer2", { ipAddressPools: ["office"] })],
     bgpAdvertisements: [resource("bgp", { ipAddressPools: ["public"] })],
+    bfdProfiles: [resource("fast", {})],
     bgpPeers: Object.entries(ROUTERS).map(([name, peerAddress]) =>
-      resource(name, { myASN: 64512, peerASN: 64513, peerAddress }),
+      resource(name, { myASN: 64512, peerASN: 64513, peerAddress, bfdProfile: "fast" }),
     ),
     bgpSessions: nodes.flatMap((name) => fakeSessions(name, routed.length)),
     bgpStatuses: routed.flatMap(({ name }) =>

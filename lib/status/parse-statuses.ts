@@ -67,6 +67,8 @@ export interface SessionStatus {
   readonly families: readonly IpFamily[];
   /** The next hop for each family whose routes the router has received. */
   readonly nextHops: Readonly<Partial<Record<IpFamily, string>>>;
+  /** As negotiated, while the session is established. 0 means no limit. */
+  readonly holdTimeSeconds?: number;
   readonly prefixesSent: number;
   /** "N/A" without BFD. */
   readonly bfd: string;
@@ -124,6 +126,7 @@ export function routeStatus(resource: CustomResource): RouteStatus {
 export function sessionStatus(resource: CustomResource): SessionStatus {
   const status = fieldsOf(resource.status);
   const listed = Array.isArray(status["addressFamilies"]) ? status["addressFamilies"] : [];
+  const { holdTimeSeconds } = status;
   const families: IpFamily[] = [];
   const nextHops: Partial<Record<IpFamily, string>> = {};
   for (const { family, nextHop } of listed.map(fieldsOf)) {
@@ -140,6 +143,7 @@ export function sessionStatus(resource: CustomResource): SessionStatus {
     since: optionalTextOf(status["since"]),
     families,
     nextHops,
+    ...(typeof holdTimeSeconds === "number" && { holdTimeSeconds }),
     prefixesSent: numberOf(status["prefixesSent"]),
     bfd: textOf(status["bfdStatus"]),
     reason: optionalTextOf(status["reason"]),

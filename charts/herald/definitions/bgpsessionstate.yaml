@@ -114,6 +114,9 @@ spec:
                   description: When the BGP session last changed state.
                   type: string
                   format: date-time
+                holdTimeSeconds:
+                  description: Hold time that the node and the peer have negotiated. 0 means no limit.
+                  type: integer
                 prefixesSent:
                   description: Number of prefixes that this node advertises to the peer.
                   type: integer

@@ -107,8 +107,8 @@ function servicesOf(
   );
   const isDelivered = deliveryCheck(routers);
   return services.map(
-    ({ service: name, addresses, pool, state, health, layer2, bgp, lostPods }) => {
-      const severity = lostPods === undefined ? severities.get(name) : "error";
+    ({ service: name, addresses, pool, state, health, layer2, bgp, lostPods, staleRoutes }) => {
+      const severity = (lostPods ?? staleRoutes) === undefined ? severities.get(name) : "error";
       return {
         name,
         addresses,

@@ -3,13 +3,15 @@ import {
   bgpStatus,
   endpoints,
   l2Status,
+  pod,
   reportsDown,
   resource,
   service,
+  session,
   snapshotWith,
   speakerStatus,
 } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
+import { type ClusterReport, explainCluster } from "../summary/cluster-report.ts";
 import { problemsOf } from "../summary/report-fake.ts";
 
 describe("a node that is down, while Kubernetes thinks that it's ready", () => {
@@ -53,6 +55,56 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
     const report = explainCluster(snapshotWith({ speakerStatuses, l2Statuses, bgpStatuses }));
     expect(report.services[0]?.layer2).toBeUndefined();
     expect(report.services[0]?.bgp).toEqual([]);
+  });
+});
+
+describe("a node that advertised a route, and has been down for 3 s", () => {
+  const bfd = { bfdProfile: "fast" };
+
+  /** @param status of another node's session with the same router */
+  function reportWith(peer: object, status: object, objects: object = {}): ClusterReport {
+    const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: "10.0.0.254", ...peer };
+    return explainCluster(
+      snapshotWith({
+        speakerStatuses: [reportsDown("node1", "node2"), reportsDown("node3", "node2")],
+        endpointSlices: [endpoints("web", "node1")],
+        bfdProfiles: [resource("fast", {})],
+        bgpPeers: [resource("router", spec)],
+        bgpSessions: [session("node1", "Established", "", status)],
+        bgpStatuses: ["node1", "node2"].map((node) => bgpStatus("web", node, "router")),
+        ...objects,
+      }),
+    );
+  }
+
+  test.each([
+    ["the hold timer runs", {}, {}, "90 s"],
+    ["the router has chosen a hold time", {}, { holdTimeSeconds: 9 }, "9 s"],
+    ["BFD isn't up", bfd, { bfdStatus: "Down" }, "90 s"],
+    ["no other node has this router", { peerAddress: "10.0.0.253" }, {}, "90 s"],
+    ["there is no hold timer", { holdTime: "0s" }, {}, "indefinitely"],
+  ])("is an error if %s", (_, peer, status, time) => {
+    const { problems, services } = reportWith(peer, status);
+    expect(problems.find(({ reason }) => reason === "NodeDown")).toMatchObject({
+      severity: "error",
+      message: expect.stringContaining(time),
+      nextStep: expect.stringContaining("#choose-a-failover-time"),
+    });
+    expect(services[0]?.state).toBe("degraded");
+  });
+
+  const containerStatuses = [{ state: { terminated: { exitCode: 0 } } }];
+  const ended = { ...pod("speaker", "node2"), status: { containerStatuses } };
+  const pods = [pod("speaker", "node1"), ended, pod("speaker", "node3")];
+
+  test.each([
+    ["the hold time is over", { holdTime: "3s" }, {}, {}],
+    ["BFD is up", bfd, { bfdStatus: "Up" }, {}],
+    ["the router accepts no session", {}, { bgpStatus: "Idle" }, {}],
+    ["it has shut down gracefully", {}, {}, { pods }],
+  ])("is a warning if %s", (_, peer, status, objects) => {
+    const { problems } = reportWith(peer, status, objects);
+    expect(problems.find(({ reason }) => reason === "NodeDown")?.severity).toBe("warning");
   });
 });
 

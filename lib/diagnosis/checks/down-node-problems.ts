@@ -1,6 +1,7 @@
 /** Nodes that the speakers report as down or unreachable. */
 
 import type { Problem } from "../problem.ts";
+import { CHOOSE_FAILOVER_TIME, describeStaleRoutes } from "../reachability/stale-routes.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { countOf, listOf } from "../wording.ts";
@@ -37,17 +38,21 @@ function aboutDownNodes(view: ClusterView, services: readonly ServiceReport[]): 
   const effect =
     ` Pods there still count as ready, so connections to ${countOf(affected.length, "Service")} ` +
     `can fail: ${listOf(affected)}.`;
+  const routes = [...view.staleRoutes.values()].flat();
+  const isRouted = routes.length > 0;
   return [
     {
-      severity: affected.length > 0 ? "error" : "warning",
+      severity: affected.length > 0 || isRouted ? "error" : "warning",
       subject: { kind: isOne ? "Node" : "Nodes", name: names },
       reason: "NodeDown",
       message:
         `${names} ${isOne ? "is" : "are"} down: the other nodes get no answer, not even from ` +
-        `the kernel.${affected.length > 0 ? effect : ""}`,
+        `the kernel.${affected.length > 0 ? effect : ""}` +
+        (isRouted ? ` ${describeStaleRoutes(routes)}` : ""),
       nextStep:
         `Check the power and the network of the ${isOne ? "node" : "nodes"}.` +
-        (isMajority && affected.length > 0 ? ` ${NO_MARKS}` : ""),
+        (isMajority && affected.length > 0 ? ` ${NO_MARKS}` : "") +
+        (isRouted ? ` ${CHOOSE_FAILOVER_TIME}` : ""),
       command: isOne ? `kubectl describe node ${names}` : "kubectl get nodes",
     },
   ];

@@ -10,6 +10,7 @@ import type { Explanation } from "../explanation.ts";
 import { describeLostPods, type LostPods, lostPodsOf } from "../reachability/lost-pods.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
+import { describeStaleRoutes, type StaleRoute } from "../reachability/stale-routes.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
 import { entryFor, historyOf, type TimelineEntry } from "../view/timeline.ts";
 
@@ -47,6 +48,8 @@ export interface ServiceReport {
   readonly problem?: Explanation;
   /** Ready pods on nodes that are down. Connections to them fail. Absent if there are none. */
   readonly lostPods?: LostPods;
+  /** Routes over nodes that are down, if those are the only reason why connections can fail. */
+  readonly staleRoutes?: readonly StaleRoute[];
   /** The layer 2 leader. */
   readonly layer2?: Layer2Report;
   /** The nodes that announce the Service over BGP, and the BGPPeers that have the route. */
@@ -78,7 +81,7 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
   const moves = view.moves.get(info.key) ?? [];
   const history = historyOf(moves, leader, object.metadata.creationTimestamp);
   const draining = reportAbout(info.ingress, view.cluster.reports.draining);
-  const state = withLostPods(stateOf(entry, view), lostPodsOf(entry, view.downNodes));
+  const state = withDownNodes(stateOf(entry, view), entry, view);
   return {
     service: info.key,
     addresses: info.ingress.flatMap((address) => address ?? []),
@@ -100,18 +103,25 @@ function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): s
 
 type State = Pick<
   ServiceReport,
-  "state" | "whyNotTested" | "awaitsTest" | "summary" | "problem" | "lostPods"
+  "state" | "whyNotTested" | "awaitsTest" | "summary" | "problem" | "lostPods" | "staleRoutes"
 >;
 
 /**
- * Overrides the state if ready pods are on a node that is down, because a test from before the node
+ * Overrides the state if connections go to a node that is down, because a test from before the node
  * went down proves nothing.
  */
-function withLostPods(before: State, lostPods: LostPods | undefined): State {
+function withDownNodes(before: State, entry: ServiceEntry, view: ClusterView): State {
   const isExplained = before.problem !== undefined && before.state !== "uncertain";
-  if (lostPods === undefined || isExplained) return before;
-  const state = lostPods.lost < lostPods.ready ? "degraded" : "unreachable";
-  return { state, summary: describeLostPods(lostPods), lostPods };
+  if (isExplained) return before;
+
+  const lostPods = lostPodsOf(entry, view.downNodes);
+  if (lostPods !== undefined) {
+    const state = lostPods.lost < lostPods.ready ? "degraded" : "unreachable";
+    return { state, summary: describeLostPods(lostPods), lostPods };
+  }
+  const staleRoutes = view.staleRoutes.get(entry.info.key);
+  if (staleRoutes === undefined) return before;
+  return { state: "degraded", summary: describeStaleRoutes(staleRoutes), staleRoutes };
 }
 
 function stateOf(entry: ServiceEntry, view: ClusterView): State {

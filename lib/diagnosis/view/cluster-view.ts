@@ -31,6 +31,7 @@ import { isDown, isVouchedFor, mayBeProxied } from "../cluster/restarts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { sentRoutes } from "../reachability/bgp.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
+import { type StaleRoute, staleRoutesOf } from "../reachability/stale-routes.ts";
 import { movesOf, type TimelineEntry } from "./timeline.ts";
 
 /** A Service of type LoadBalancer that Herald handles. */
@@ -49,6 +50,8 @@ export interface ClusterView {
   readonly cluster: ClusterInfo;
   /** In `cluster`, these nodes and their speakers aren't ready, whatever Kubernetes says. */
   readonly downNodes: DownNodes;
+  /** By "namespace/name". */
+  readonly staleRoutes: ReadonlyMap<string, readonly StaleRoute[]>;
   /** Ready nodes that don't answer the speakers, although nothing shows that they are down. */
   readonly unreachableNodes: readonly string[];
   /**
@@ -110,6 +113,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     snapshot,
     cluster,
     downNodes,
+    staleRoutes: staleRoutesOf(snapshot, cluster.parts, downNodes),
     unreachableNodes,
     errors: [...config.errors, ...bgp.errors],
     services,

@@ -59,6 +59,7 @@ export function sessionState(facts: SessionFacts, bfd: BfdStatus): object {
       const nextHop = status?.nextHops[family];
       return nextHop === undefined ? { family } : { family, nextHop: formatIpAddress(nextHop) };
     }),
+    holdTimeSeconds: status?.holdTimeSeconds ?? null,
     prefixesSent: status?.prefixesSent ?? 0,
     reason: reasonOf(facts) ?? null,
     lastError: problemOf(facts) ?? bfd.problem ?? "",

@@ -1,0 +1,89 @@
+/** Routes over a node that is down, which a router keeps until its hold timer expires. */
+import { type BgpPeer, describePeer } from "../../config/bgp/bgp-peer.ts";
+import type { DownNodes } from "../../status/down-nodes.ts";
+import { podsOf } from "../../status/herald-pods.ts";
+import { routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
+import type { ClusterParts } from "../cluster/cluster-info.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { listOf } from "../wording.ts";
+
+export interface StaleRoute {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly node: string;
+  /** Address or interface of the router. */
+  readonly router: string;
+  /** 0 means no limit. */
+  readonly holdTimeSeconds: number;
+}
+
+export const CHOOSE_FAILOVER_TIME =
+  "To make routers notice sooner, see docs/guides/configure-bgp.md#choose-a-failover-time.";
+
+/** The routes that routers can still have, by Service. A node's ServiceBGPStatuses outlive it. */
+export function staleRoutesOf(
+  snapshot: Snapshot,
+  { bgp, sessions }: ClusterParts,
+  downNodes: DownNodes,
+): ReadonlyMap<string, readonly StaleRoute[]> {
+  if (downNodes.size === 0) return new Map();
+  const holdTimes = new Map(
+    [...bgp.peers.values()].map((peer) => [peer, holdTimeOf(peer, sessions)]),
+  );
+  const stopped = nodesWithStoppedSpeaker(snapshot);
+
+  const routes = snapshot.bgpStatuses.map(routeStatus).flatMap(({ service, node, peers }) => {
+    const since = downNodes.get(node);
+    if (since === undefined || stopped.has(node)) return [];
+    const downSeconds = (Date.parse(snapshot.at) - Date.parse(since)) / 1000;
+    return [...holdTimes].flatMap(([peer, holdTimeSeconds]) => {
+      if (holdTimeSeconds === undefined || !peers.includes(peer.name)) return [];
+      const hasExpired = holdTimeSeconds > 0 && downSeconds >= holdTimeSeconds;
+      return hasExpired ? [] : [{ service, node, router: describePeer(peer), holdTimeSeconds }];
+    });
+  });
+  return Map.groupBy(routes, ({ service }) => service);
+}
+
+/**
+ * For how many seconds this router keeps the routes of a silent node. Undefined if it has no
+ * routes, or notices at once. That node's BGPSessionStates are deleted, so those of the others must
+ * tell.
+ */
+function holdTimeOf(peer: BgpPeer, sessions: readonly SessionStatus[]): number | undefined {
+  const known = sessions.filter(
+    (each) => each.peer === describePeer(peer) && each.state !== "Unknown",
+  );
+  if (known.length === 0) return peer.holdTimeSeconds;
+
+  const slow = known
+    .filter(({ state }) => state === "Established")
+    .filter(({ bfd }) => bfd !== "Up" || peer.bfdProfile === undefined);
+  if (slow.length === 0) return undefined;
+  const negotiated = slow
+    .filter(({ bgpPeer }) => bgpPeer === peer.name)
+    .flatMap(({ holdTimeSeconds }) => holdTimeSeconds ?? []);
+  return negotiated.length === 0 ? peer.holdTimeSeconds : Math.max(...negotiated);
+}
+
+/** In a graceful shutdown, the speaker ends its sessions, and the kubelet reports its end. */
+function nodesWithStoppedSpeaker({ pods }: Snapshot): ReadonlySet<string | undefined> {
+  const stopped = podsOf(pods, "speaker").filter(({ status }) =>
+    status?.containerStatuses?.some(({ state }) => state?.terminated !== undefined),
+  );
+  return new Set(stopped.map(({ spec }) => spec?.nodeName));
+}
+
+/** @param routes not empty */
+export function describeStaleRoutes(routes: readonly StaleRoute[]): string {
+  const routers = [...new Set(routes.map(({ router }) => router))];
+  const nodes = [...new Set(routes.map(({ node }) => node))];
+  const times = new Set(routes.map(({ holdTimeSeconds }) => holdTimeSeconds));
+  const end = times.has(0)
+    ? "indefinitely, because the hold time is 0"
+    : `until the hold time of ${Math.max(...times)} s expires`;
+  return (
+    `The ${routers.length === 1 ? "router" : "routers"} ${listOf(routers)} can keep sending ` +
+    `connections to ${listOf(nodes)} ${end}.`
+  );
+}
