@@ -239,7 +239,10 @@ export default defineConfig({
     ...Object.entries(LAYERS).flatMap(([top, rows]) => importRules(top, rows)),
     unitTests,
     noAmbientState,
-    { files: ["**/*.test.ts"], rules: { "max-lines-per-function": "off" } },
+    {
+      files: ["**/*.test.ts", "test/lab/bgp/session-kinds.ts"],
+      rules: { "max-lines-per-function": "off" },
+    },
     {
       // Tools read the default export of these files.
       files: ["*.config.ts", "test/*-reporter.ts"],

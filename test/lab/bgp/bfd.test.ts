@@ -6,10 +6,11 @@ import assert from "node:assert/strict";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
-import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { CLIENT } from "../../../lab/lab.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
+import { patch, sessions } from "./resources.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters, withoutHoldTime } from "./routers.ts";
 
 /** Well below the hold time: it lets routers use a dead node for at least 60 seconds. */
@@ -76,7 +77,7 @@ describe.skipIf(reason !== undefined)(
           await eventually(
             async () =>
               assert.deepEqual(
-                await bfdStates(lab()),
+                (await sessions(lab())).map(({ bfdStatus }) => bfdStatus),
                 Array.from({ length: 6 }, () => "Up"),
               ),
             { ...WITHIN, what: "six BFD sessions" },
@@ -90,16 +91,7 @@ describe.skipIf(reason !== undefined)(
         test("a busy main thread doesn't look like a failure", async () => {
           // FRR now reports a failure after a silence of 3 seconds. A shorter time would also
           // measure how busy this machine is.
-          await lab().kubectl([
-            "patch",
-            "bfdprofile",
-            "fast",
-            "-n",
-            "metallb-system",
-            "--type=merge",
-            "-p",
-            '{"spec":{"transmitInterval":1000}}',
-          ]);
+          await patch(lab(), "bfdprofile/fast", { spec: { transmitInterval: 1000 } });
           await eventually(
             async () => assert.equal((await frrSession("peers"))["remote-transmit-interval"], 1000),
             { ...WITHIN, what: "the new interval" },
@@ -152,10 +144,3 @@ describe.skipIf(reason !== undefined)(
     );
   },
 );
-
-async function bfdStates(lab: Lab): Promise<string[]> {
-  const { items } = JSON.parse(
-    await lab.kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"]),
-  ) as { items: { status: { bfdStatus: string } }[] };
-  return items.map(({ status }) => status.bfdStatus);
-}

@@ -21,7 +21,9 @@ import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 import { withSkipReason } from "../../skip-reason.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
+import { patch, replaceSpeaker, sessions } from "./resources.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters } from "./routers.ts";
+import { testSessionKinds } from "./session-kinds.ts";
 
 const WITHIN = { timeoutMs: 90_000 };
 const NODE_ADDRESSES = ["172.20.0.11", "172.20.0.12", "172.20.0.13"];
@@ -31,17 +33,6 @@ const MOVES = 3;
 const RESTARTS = 4;
 /** Enough sockets to use every node. */
 const SOCKETS = 25;
-
-interface SessionState {
-  readonly status: {
-    readonly node: string;
-    readonly peer: string;
-    readonly bgpStatus: string;
-    readonly since: string;
-    readonly prefixesSent: number;
-    readonly lastError: string;
-  };
-}
 
 /** Nodes that answer for the Service "web" on the local network. */
 async function leaders(lab: Lab): Promise<string[]> {
@@ -61,18 +52,12 @@ async function leaders(lab: Lab): Promise<string[]> {
     .filter((name) => name !== "");
 }
 
-async function sessions(lab: Lab): Promise<SessionState["status"][]> {
-  const { items } = JSON.parse(
-    await lab.kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"]),
-  ) as { items: SessionState[] };
-  return items.map(({ status }) => status);
-}
-
 const reason = whyNoRouters();
-describe.skipIf(reason !== undefined)(
-  `with routers${reason === undefined ? "" : ` (${reason})`}`,
-  () => {
-    describeOnLab("BGP", { name: "bgp", nodes: 3, herald: { controllers: 1 } }, (lab) => {
+describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), () => {
+  describeOnLab("BGP", { name: "bgp", nodes: 3, herald: { controllers: 1 } }, (lab) => {
+    describe("sessions of each kind", () => testSessionKinds(lab));
+
+    describe("as in the guide", () => {
       let frr: Frr;
       let bird: Bird;
 
@@ -162,11 +147,7 @@ describe.skipIf(reason !== undefined)(
             spec: { myASN: 64512, dynamicASN: "external", interface: "eth0" },
           }),
         );
-        await patch("bgppeer", "router", {
-          keepaliveTime: "1s",
-          holdTime: "60s",
-          connectTime: "2s",
-        });
+        await patch(lab(), "bgppeer/router", { spec: { keepaliveTime: "1s", connectTime: "2s" } });
         await eventually(
           async () => {
             const errors = (await sessions(lab()))
@@ -189,7 +170,9 @@ describe.skipIf(reason !== undefined)(
         });
 
         // This needs other sessions.
-        await patch("bgppeer", "router", { enableGracefulRestart: true });
+        await patch(lab(), "bgppeer/router", {
+          spec: { enableGracefulRestart: true, holdTime: "60s" },
+        });
         for (const node of NODE_ADDRESSES) {
           await eventually(
             async () =>
@@ -210,7 +193,7 @@ describe.skipIf(reason !== undefined)(
 
       test("externalTrafficPolicy Local: moves of a pod lose no request", async () => {
         // All nodes announce the aggregate, because of the other Service.
-        await patch("bgpadvertisement", "routed", { aggregationLength: 24 });
+        await patch(lab(), "bgpadvertisement/routed", { spec: { aggregationLength: 24 } });
         await lab().apply(
           app({
             name: "mover",
@@ -256,7 +239,9 @@ describe.skipIf(reason !== undefined)(
       });
 
       test("each node gets traffic in proportion to its pods", async () => {
-        await patch("bgpadvertisement", "routed", { aggregationLength: 32, weightByPods: true });
+        await patch(lab(), "bgpadvertisement/routed", {
+          spec: { aggregationLength: 32, weightByPods: true },
+        });
         await lab().kubectl(["scale", "deployment/mover", "-n", "default", "--replicas=4"]);
         const address = await expectAddress(lab(), "mover");
         await eventually(
@@ -286,15 +271,7 @@ describe.skipIf(reason !== undefined)(
           if (restarts % 2 === 0) {
             await lab().crashSpeaker(node);
           } else {
-            await lab().kubectl([
-              "delete",
-              "pods",
-              "-n",
-              "metallb-system",
-              "-l",
-              "app.kubernetes.io/component=speaker",
-              `--field-selector=spec.nodeName=${node}`,
-            ]);
+            await replaceSpeaker(lab(), node);
           }
           await eventually(
             async () => {
@@ -320,24 +297,8 @@ describe.skipIf(reason !== undefined)(
         assert.equal(attempts.failed("udp"), 0);
       });
 
-      test("a router that starts again gets all routes again", async () => {
-        await frr.stop();
-        await expectNextHops(CLIENT, [], "no route");
-        await frr.start(fileOfGuide("frr.conf"));
-        await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
-      });
-
       test("a wrong ASN is reported where the user looks", async () => {
-        await lab().kubectl([
-          "patch",
-          "bgppeer",
-          "bird",
-          "-n",
-          "metallb-system",
-          "--type=merge",
-          "-p",
-          '{"spec":{"peerASN":64999}}',
-        ]);
+        await patch(lab(), "bgppeer/bird", { spec: { peerASN: 64999 } });
         await eventually(
           async () => {
             const errors = (await sessions(lab()))
@@ -453,6 +414,10 @@ describe.skipIf(reason !== undefined)(
             new RegExp(`web failed over from ${leader} to node\\d\\. The VIPs moved within \\d`),
             "the move on the page",
           );
+          await expectText(
+            new RegExp(`router 172.20.0.100 can keep .* to ${leader} until the hold time of 60 s`),
+            "the router's stale route on the page",
+          );
           await page.waitFor(`[data-node=${leader}][data-state=down]`);
           await page.waitFor("[data-state=up] [data-protocol=layer2]");
           assert.equal(await page.count("[data-state=down] [data-vip]"), 0, "VIPs on a dead node");
@@ -474,19 +439,6 @@ describe.skipIf(reason !== undefined)(
         },
       );
 
-      async function patch(kind: string, name: string, spec: object): Promise<void> {
-        await lab().kubectl([
-          "patch",
-          kind,
-          name,
-          "-n",
-          "metallb-system",
-          "--type=merge",
-          "-p",
-          JSON.stringify({ spec }),
-        ]);
-      }
-
       /** Layer 2 for all addresses, and a router with the wrong ASN and BFD. */
       async function applyEverything(): Promise<void> {
         const layer2 = {
@@ -502,7 +454,7 @@ describe.skipIf(reason !== undefined)(
         };
         await lab().apply(
           [
-            fileOfGuide("bfd.yaml"),
+            fileOfGuide("bfd.yaml").replace("9s", "60s"),
             ...[layer2, wrongAsn].map((object) => JSON.stringify(object)),
           ].join("\n---\n"),
         );
@@ -545,5 +497,5 @@ describe.skipIf(reason !== undefined)(
         );
       }
     });
-  },
-);
+  });
+});
