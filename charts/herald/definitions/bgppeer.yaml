@@ -105,13 +105,16 @@ spec:
                 holdTime:
                   description: >-
                     Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
-                    4271, section 4.2).
+                    4271, section 4.2). A change resets the session. Defaults to three times
+                    keepaliveTime.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
                       message: holdTime must be 0s or at least 3s
                 keepaliveTime:
-                  description: Interval between KEEPALIVE messages, such as 30s.
+                  description: >-
+                    Interval between KEEPALIVE messages. Defaults to a third of holdTime, or to 30s.
+                    A change doesn't affect the hold time of a running session.
                   type: string
                 routerID:
                   description: >-
@@ -332,13 +335,16 @@ spec:
                 holdTime:
                   description: >-
                     Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
-                    4271, section 4.2).
+                    4271, section 4.2). A change resets the session. Defaults to three times
+                    keepaliveTime.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
                       message: holdTime must be 0s or at least 3s
                 keepaliveTime:
-                  description: Interval between KEEPALIVE messages, such as 30s.
+                  description: >-
+                    Interval between KEEPALIVE messages. Defaults to a third of holdTime, or to 30s.
+                    A change doesn't affect the hold time of a running session.
                   type: string
                 connectTime:
                   description: >-
