@@ -38,6 +38,7 @@ const DAEMON_SET = {
 };
 /** Namespace of Herald. */
 export const namespace = "metallb-system";
+export const SPEAKER_LABELS = "app.kubernetes.io/component=speaker";
 
 /** Elects by rank and reports as the packet thread does, but sends no packets. */
 export class FakePacketThread {
@@ -216,7 +217,7 @@ export class Cluster {
         nftables: new FakeNftables(),
         membership: this.membership
           ? {
-              labels: "app.kubernetes.io/component=speaker",
+              labels: SPEAKER_LABELS,
               family: "IPv4",
               bindAddress: `172.20.0.1${node.at(-1)}`,
             }

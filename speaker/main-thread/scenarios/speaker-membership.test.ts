@@ -9,7 +9,7 @@ import {
   services,
   speakerStatuses,
 } from "../../../lib/kube/objects.ts";
-import { addService, Cluster, namespace } from "./cluster-fake.ts";
+import { addService, Cluster, namespace, SPEAKER_LABELS } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
 async function started(options: { readonly membership: boolean }): Promise<Cluster> {
@@ -65,6 +65,21 @@ describe("Speaker with membership", () => {
     expect(threads.get("node1")?.told).toContainEqual({ kind: "synced", isSynced: true });
     expect(threads.get("node1")?.told).toHaveLength(2);
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
+  });
+
+  test("waits for its peers before it competes for VIPs, but only for 15 s", async () => {
+    cluster = new Cluster();
+    cluster.membership = true;
+    const { api, clock, threads } = cluster;
+    const list = api.list.bind(api);
+    api.list = (type, options) =>
+      options?.labelSelector === SPEAKER_LABELS ? new Promise(() => {}) : list(type, options);
+    addService(api, "svc1", "172.20.255.200");
+    await cluster.start("node1");
+    await clock.advance(10_000);
+    expect(threads.get("node1")?.tables).toEqual([]);
+    await clock.advance(5_000);
+    expect(threads.get("node1")?.tables).toHaveLength(1);
   });
 
   test("tells the election which IPs the controller would replace after a conflict", async () => {

@@ -60,6 +60,11 @@ export class SpeakerPods {
     void this.#informer.whenSynced().then(() => this.#reportPeers());
   }
 
+  /** Resolves after the first call of `onPeers`. */
+  whenSynced(): Promise<void> {
+    return this.#informer.whenSynced();
+  }
+
   stop(): Promise<void> {
     return this.#informer.stop();
   }
