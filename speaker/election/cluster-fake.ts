@@ -52,9 +52,9 @@ export class FakeCluster {
   }
 
   start(node: string, options: Partial<ElectionOptions> = {}): this {
-    const wallMs = (now: number): number => 1e6 + now;
+    const wallMs = (): number => 1e6 + this.now;
     const usual = { keys: [], profile: PROFILES.default, failback: "sticky" } as const;
-    const all = { ...usual, node, bootUnixMs: wallMs(this.now), ...options };
+    const all = { ...usual, node, bootUnixMs: wallMs(), ...options };
     this.#poweredOff.delete(node);
     this.#elections.set(node, new Election(all, { next: () => 0 }, wallMs));
     const peers = this.#nodes.map((each) => ({ node: each, address: addressOf(each) }));

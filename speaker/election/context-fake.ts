@@ -93,7 +93,7 @@ export function membershipOf(
   return membership;
 }
 
-/** Each published list has the version 1. The wall clock is 1,000 ms ahead of the instants. */
+/** Each published list has the version 1. The wall clock stands at 1,000 ms. */
 export function contextOf(situation: Situation = {}): VipContext {
   const { node = "c", failback = "sticky", isCutOff = () => false } = situation;
   const members = Object.entries(situation.peers ?? {});
@@ -125,6 +125,6 @@ export function contextOf(situation: Situation = {}): VipContext {
     newNetworks: new PreemptDelay(NETWORK_DELAY_MS),
     metalLbNodes: new Set(situation.metalLbNodes),
     isCutOff,
-    wallMs: (now) => now + 1_000,
+    wallMs: () => 1_000,
   };
 }

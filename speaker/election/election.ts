@@ -63,8 +63,8 @@ export class Election implements Elector {
   #now: Instant = LONG_AGO;
   #outputs: ElectionOutput[] = [];
 
-  /** @param wallMs converts an instant to Unix ms, for terms */
-  constructor(options: ElectionOptions, random: Random, wallMs: (now: Instant) => number) {
+  /** @param wallMs returns the time in Unix ms, for terms */
+  constructor(options: ElectionOptions, random: Random, wallMs: () => number) {
     const { node, bootUnixMs, keys, profile, failback } = options;
     const emit = (output: ElectionOutput): void => {
       this.#outputs.push(output);

@@ -61,6 +61,8 @@ export const CATCH_UP_MS = 1_000;
 export const PAUSE_MS = 100;
 /** The longest time for which a speaker that is behind only reads the messages of its peers. */
 export const MAX_DEFERRAL_MS = 500;
+/** On an overloaded speaker, all other times are up to this many times longer. */
+export const MAX_SLOWDOWN = 10;
 /** How long a backup waits for each candidate that ranks before it. VRRP's skew time. */
 export const SKEW_MS = 1_500;
 /** Time between two ARP probes, and from the last one to the announcement (RFC 5227 §2.1.1). */

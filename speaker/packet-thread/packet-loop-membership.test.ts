@@ -417,6 +417,29 @@ describe("while datagrams wait", () => {
   });
 });
 
+describe("while datagrams take all of the speaker's time", () => {
+  /** Returns how much of the election's time has passed in that minute. */
+  function readForAMinute(...outputs: readonly ElectionOutput[]): number {
+    const handle = elector.handle.bind(elector);
+    elector.handle = (input, at) => {
+      now += 50;
+      return handle(input, at);
+    };
+    while (now < 60_000) conclude(...outputs);
+    return elector.lastInputAt;
+  }
+
+  test("those of its peers slow the election down, and it warns once", () => {
+    expect(readForAMinute()).toBeLessThan(10_000);
+    expect(posted).toMatchObject([{ kind: "warning", event: "overloaded" }]);
+  });
+
+  test("those without the key don't", () => {
+    expect(readForAMinute({ kind: "dropped", reason: "otherKey" })).toBeGreaterThan(59_000);
+    expect(posted).toEqual([]);
+  });
+});
+
 describe("after the process was paused", () => {
   test("the elector gets the messages that arrived meanwhile before its timeout", () => {
     electionIo.waiting.push(datagram(), datagram());

@@ -11,6 +11,7 @@
 import { STOP_STEPS_MS } from "../both-threads/stop-times.ts";
 import type { PacketThreadMessage, TableSlice } from "../both-threads/table-queue.ts";
 import { CatchUp } from "../election/catch-up.ts";
+import { ElectionClock } from "../election/election-clock.ts";
 import type { ElectionInput, ElectionOutput, Elector } from "../election/election-protocol.ts";
 import { createProbeToken } from "../layer2/probe-token.ts";
 import { type Instant, isDue } from "../state-machine/machine.ts";
@@ -34,6 +35,8 @@ export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
  * endless loop. Only the depth counts and not the number of inputs, so no flood reaches this limit.
  */
 const MAX_CHAIN_LENGTH = 100;
+/** An overload is logged once it has set the election's clock back by this time. */
+const REPORT_OVERLOAD_MS = 10_000;
 
 /** A slice of the table, and how many of its changes have been applied. */
 interface SliceCursor {
@@ -45,6 +48,7 @@ export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
   readonly #catchUp = new CatchUp();
+  readonly #electionClock = new ElectionClock();
   readonly #interfaces: InterfaceSockets;
   readonly #layer2: Layer2Driver;
   readonly #hostChecker: HostChecker;
@@ -64,6 +68,8 @@ export class PacketLoop {
   #wakeAt: Instant = 0;
   /** How long the last turn worked. */
   #lastTurnMs = 0;
+  /** This turn has worked for the election. Other turns don't count as overload. */
+  #isElectionTurn = false;
   #droppedDatagrams = 0;
   #stopBy: Instant | undefined;
   #stopped = false;
@@ -154,12 +160,24 @@ export class PacketLoop {
       this.#trimAt = undefined;
       this.#system.trimHeap();
     }
-    this.#lastTurnMs = clock.now() - begin;
+    this.#endTurn(begin, clock.now());
     if (this.#stopped) {
       for (const part of this.#parts) part.close();
       this.#system.post({ kind: "stopped" });
     }
     return !this.#stopped;
+  }
+
+  #endTurn(begin: Instant, now: Instant): void {
+    const wasReported = this.#electionClock.lostMs >= REPORT_OVERLOAD_MS;
+    this.#lastTurnMs = now - begin;
+    this.#electionClock.endTurn(this.#isElectionTurn ? this.#lastTurnMs : 0, now);
+    this.#isElectionTurn = false;
+    if (wasReported || this.#electionClock.lostMs < REPORT_OVERLOAD_MS) return;
+    const msg =
+      "This speaker has too little CPU time, so it has slowed down the leader election, " +
+      "and a failover takes longer. Remove its CPU limit, or raise its CPU request";
+    this.#system.post({ kind: "warning", event: "overloaded", fields: { msg } });
   }
 
   #waitMs(now: Instant): number {
@@ -185,7 +203,8 @@ export class PacketLoop {
 
   #msUntilElectionTimeout(): number {
     if (this.#catchUp.isBehind) return 0;
-    return (this.#elector.nextTimeout() ?? Infinity) - this.#system.clock.now();
+    const deadline = this.#elector.nextTimeout() ?? Infinity;
+    return this.#electionClock.msUntil(deadline, this.#system.clock.now());
   }
 
   #readOrTimeOut(): void {
@@ -287,7 +306,9 @@ export class PacketLoop {
         throw new Error("endless loop between the election and its sockets");
       }
       inputs = inputs.flatMap((input) => {
-        const outputs = this.#elector.handle(input, this.#system.clock.now());
+        const now = this.#electionClock.read(this.#system.clock.now());
+        const outputs = this.#elector.handle(input, now);
+        this.#isElectionTurn ||= isCausedBySpeaker(input, outputs);
         return outputs.flatMap((output) => this.#perform(output));
       });
     }
@@ -343,4 +364,11 @@ export class PacketLoop {
         return electionIo?.perform(output, clock.now()) ?? [];
     }
   }
+}
+
+/** Only the speakers' own work slows the election down, so that no flood can delay a failover. */
+function isCausedBySpeaker(input: ElectionInput, outputs: readonly ElectionOutput[]): boolean {
+  if (input.kind === "datagram") return outputs.every(({ kind }) => kind !== "dropped");
+  if (input.kind === "reply") return input.leader !== undefined;
+  return input.kind === "timeout";
 }

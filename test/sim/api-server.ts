@@ -43,6 +43,8 @@ export interface ApiOptions {
 }
 
 export class ApiServer {
+  /** How much later than its table a starting speaker gets the list of its peers. */
+  peersLagMs = 0;
   readonly #options: ApiOptions;
   readonly #rows = new Map<
     string,
@@ -204,7 +206,10 @@ export class ApiServer {
     if (view.isAway || view.isHung || !this.#options.hasProcess(node)) return;
     const feed = (message: PacketThreadMessage): void => this.#options.feed(node, message, now);
     if (!view.hasListed) {
-      feed({ kind: "peers", peers: this.#pods.filter((_, index) => index !== node) });
+      const peers = this.#pods.filter((_, index) => index !== node);
+      const list = (at: Instant): void => this.#options.feed(node, { kind: "peers", peers }, at);
+      if (this.peersLagMs === 0) list(now);
+      else this.#options.at(now + this.peersLagMs, list);
     }
     if (!view.isFresh || view.hasMissed) {
       for (const message of this.#lists.values()) feed(message);

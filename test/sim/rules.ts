@@ -267,6 +267,11 @@ const MEMBERS: readonly Rule[] = [
     off: ["timing.ts", "PAUSE_MS = 100", "PAUSE_MS = 1e9"],
   },
   {
+    name: "Overload slows the election's clock",
+    scenario: "that don't know of each other settle",
+    off: ["timing.ts", "MAX_SLOWDOWN = 10", "MAX_SLOWDOWN = 1"],
+  },
+  {
     name: "A stall isn't silence",
     scenario: "a stall of the only survivor",
     off: [DETECTOR, "this.#receivedAt += lagMs", ""],

@@ -121,7 +121,7 @@ export class VipScheduler {
   /** Passes an event to the VIP's state machine. Returns the action that was performed. */
   dispatch(vip: Vip, event: VipEvent, now: Instant): Transition["action"] {
     const before = this.stateOf(vip);
-    const view = new VipView(vip, this.#context, now);
+    const view = new VipView(vip, this.#context);
     const { state, action } = transition(before, event, view, now);
     const isLeading = isAnswering(state);
     const { node } = this.#context.membership;

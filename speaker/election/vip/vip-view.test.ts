@@ -28,7 +28,7 @@ function viewOf({ rows = [rowOf()], lastLeader, lastTerm = 0, ...situation }: Ca
   vip.lastLeader = lastLeader;
   vip.lastTerm = lastTerm;
   const context = contextOf(situation);
-  return new VipView(vip, context, 0.5);
+  return new VipView(vip, context);
 }
 
 const leads = { claims: [claimOf("leader")] };

@@ -5,7 +5,7 @@
  */
 
 import { compareFitness, compareStandings, type Standing } from "../../../lib/placement/order.ts";
-import type { Instant, Random } from "../../state-machine/machine.ts";
+import type { Random } from "../../state-machine/machine.ts";
 import type { OwnClaims } from "../claims/own-claims.ts";
 import type { PeerClaims } from "../claims/peer-claims.ts";
 import { beats, type NodeClaim } from "../claims/tie-break.ts";
@@ -43,8 +43,8 @@ export interface VipContext {
   readonly failback: "sticky" | "rank";
   /** This node receives nothing, or hasn't yet caught up with the members after such a silence. */
   isCutOff(): boolean;
-  /** Converts an instant to Unix ms. */
-  wallMs(now: Instant): number;
+  /** The time in Unix ms. */
+  wallMs(): number;
 }
 
 export class VipView {
@@ -52,17 +52,15 @@ export class VipView {
   readonly rival: NodeClaim | undefined;
   readonly #vip: Vip;
   readonly #context: VipContext;
-  readonly #now: Instant;
   readonly #node: string;
   /** All claims of other nodes on the VIP's addresses. */
   readonly #claims: readonly (Claim & NodeClaim)[];
   /** During a migration: the only eligible node. */
   readonly #metalLbNode: string | undefined;
 
-  constructor(vip: Vip, context: VipContext, now: Instant) {
+  constructor(vip: Vip, context: VipContext) {
     this.#vip = vip;
     this.#context = context;
-    this.#now = now;
     this.#node = context.membership.node;
     this.#metalLbNode = servingMetalLbNode(vip, context);
     this.#claims = [...vip.rows.keys()].flatMap((address) =>
@@ -178,7 +176,7 @@ export class VipView {
 
   /** Higher than all known terms. The clock keeps terms growing when all speakers restart. */
   newTerm(): number {
-    const wallMs = Math.floor(this.#context.wallMs(this.#now));
+    const wallMs = Math.floor(this.#context.wallMs());
     return Math.max(wallMs, this.#vip.lastTerm + 1, ...this.#claims.map(({ term }) => term + 1));
   }
 

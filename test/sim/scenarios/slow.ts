@@ -23,6 +23,34 @@ const starved: Scenario = {
   },
 };
 
+/** Overloaded speakers miss the checkers' deadlines, so this only expects the moves to end. */
+function overloaded(name: string, slowdown: number, peersLagMs: number): Scenario {
+  return {
+    name,
+    seeds: [1],
+    run(seed, machine) {
+      const stage = new Stage({
+        seed,
+        nodes: 10,
+        groups: 100,
+        machine,
+        checkers: [],
+        startWithinMs: 5_000,
+        startUpMs: 60_000,
+        prepare({ nodes, api }) {
+          for (const node of nodes) node.slowdown = slowdown;
+          api.peersLagMs = peersLagMs;
+        },
+      });
+      const { cluster } = stage;
+      const settledAt = cluster.now;
+      stage.run(20_000);
+      stage.expectNoMoves(settledAt);
+      for (const address of stage.addresses()) assert.equal(cluster.leaders(address).size, 1);
+    },
+  };
+}
+
 const alwaysBehind: Scenario = {
   name: "a leader that can't keep up with its messages still answers ARP",
   run(seed, machine) {
@@ -89,6 +117,8 @@ const pausedOfTwo: Scenario = {
 
 export const slowScenarios: readonly Scenario[] = [
   starved,
+  overloaded("overloaded speakers settle", 180, 0),
+  overloaded("overloaded speakers that don't know of each other settle", 100, 600_000),
   alwaysBehind,
   slowFirst,
   stallingSurvivor,

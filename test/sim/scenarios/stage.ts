@@ -29,7 +29,7 @@ export interface Move {
 }
 
 export interface StageOptions extends Partial<
-  Pick<ClusterOptions, "failback" | "offAtStart" | "isBare" | "keys" | "startWithinMs">
+  Pick<ClusterOptions, "checkers" | "failback" | "offAtStart" | "isBare" | "keys" | "startWithinMs">
 > {
   readonly seed: number;
   readonly nodes: number;

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { ElectionClock } from "./election-clock.ts";
+import { MAX_SLOWDOWN } from "./timing.ts";
+
+type Turns = readonly [count: number, idleMs: number, busyMs: number];
+
+const SATURATED: Turns = [6_000, 0, 10];
+
+test.each<[string, Turns[], number]>([
+  ["on an idle speaker", [[1_000, 299, 1]], 1],
+  ["on one that is busy a fifth of the time", [[1_000, 40, 10]], 1],
+  ["after a burst of half a second", [[50, 0, 10]], 1],
+  ["after a pause of a minute", [[1, 0, 60_000]], 1],
+  ["on one that is always busy", [SATURATED], MAX_SLOWDOWN],
+  ["on one whose turns each take a second", [[4, 0, 1_000]], MAX_SLOWDOWN],
+  ["four seconds after an overload", [SATURATED, [8, 499, 1]], 1],
+])("the length of a timer %s", (_, history, slowdown) => {
+  const clock = new ElectionClock();
+  let now = 0;
+  for (const [count, idleMs, busyMs] of history) {
+    for (let turn = 0; turn < count; turn++) {
+      now += idleMs + busyMs;
+      clock.endTurn(busyMs, now);
+    }
+  }
+  const deadline = clock.read(now) + 100;
+  expect(clock.msUntil(deadline, now)).toBeCloseTo(100 * slowdown);
+  expect(clock.read(now + 100 * slowdown)).toBeCloseTo(deadline);
+});

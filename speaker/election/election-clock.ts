@@ -1,0 +1,63 @@
+/**
+ * The clock of all the election's timers. It runs slower while the speaker is overloaded, in the
+ * spirit of Lifeguard's local health multiplier (Dadgar, Phillips, and Currey, 2018).
+ *
+ * Probes, retries, and takeovers all begin with a timer, and each makes work for other speakers. On
+ * the real clock, late answers cause more of them, and those cause more late answers. On this
+ * clock, an overloaded speaker sends less, and gives the others more time to answer.
+ */
+
+import type { Instant } from "../state-machine/machine.ts";
+import { MAX_SLOWDOWN } from "./timing.ts";
+
+/** The share of its time that a speaker can spend on the election without being overloaded. */
+const SUSTAINABLE_LOAD = 0.25;
+/** This much work above that share slows nothing down. A failover of many VIPs fits into it. */
+const BURST_MS = 500;
+/** Beyond the burst, this much work adds 1 to the slowdown. */
+const STEP_MS = 100;
+const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
+
+/** In all methods, `now` is the real time. */
+export class ElectionClock {
+  /** A leaky bucket with the work above the sustainable load. */
+  #excessMs = 0;
+  #lostMs = 0;
+  /** Both times at the end of the last turn. */
+  #real: Instant = 0;
+  #own: Instant = 0;
+
+  /** How far the present overload has set this clock back. */
+  get lostMs(): number {
+    return this.#lostMs;
+  }
+
+  /** The election's time. */
+  read(now: Instant): Instant {
+    return this.#own + (now - this.#real) / this.#slowdown;
+  }
+
+  /** The real time until a deadline of the election. Negative if it has passed. */
+  msUntil(deadline: Instant, now: Instant): number {
+    return (deadline - this.read(now)) * this.#slowdown;
+  }
+
+  /** Ends a turn of the packet thread that has worked for the election for `busyMs`. */
+  endTurn(busyMs: number, now: Instant): void {
+    const passedMs = now - this.#real;
+    this.#lostMs += passedMs - passedMs / this.#slowdown;
+    this.#own = this.read(now);
+    this.#real = now;
+
+    const leftMs = Math.max(0, this.#excessMs - (passedMs - busyMs) * SUSTAINABLE_LOAD);
+    if (leftMs === 0) this.#lostMs = 0;
+    // A single pause of the process isn't overload, however long it was.
+    const addedMs = Math.min(busyMs, BURST_MS) * (1 - SUSTAINABLE_LOAD);
+    this.#excessMs = Math.min(leftMs + addedMs, MAX_EXCESS_MS);
+  }
+
+  /** How many times longer each timer takes, from 1 to `MAX_SLOWDOWN`. */
+  get #slowdown(): number {
+    return 1 + Math.max(0, this.#excessMs - BURST_MS) / STEP_MS;
+  }
+}
