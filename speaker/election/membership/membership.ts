@@ -52,6 +52,7 @@ export class Membership {
   #incarnation: number;
   #state: "alive" | "left" = "left";
   #isListed = false;
+  #nodes: readonly string[] | undefined;
   #ring: ObserverRing | undefined;
 
   constructor(node: string, incarnation: number, events: MembershipEvents) {
@@ -70,9 +71,15 @@ export class Membership {
     return this.#members.size;
   }
 
+  /** All members and this node. It's the same array until a member is added or forgotten. */
+  get nodes(): readonly string[] {
+    this.#nodes ??= [this.node, ...this.#members.keys()];
+    return this.#nodes;
+  }
+
   /** All members and this node, in the order of the probe schedule. */
   get ring(): ObserverRing {
-    this.#ring ??= new ObserverRing([this.node, ...this.#members.keys()]);
+    this.#ring ??= new ObserverRing(this.nodes);
     return this.#ring;
   }
 
@@ -160,12 +167,14 @@ export class Membership {
       isListed: true,
     };
     this.#members.set(node, member);
+    this.#nodes = undefined;
     this.#ring = undefined;
     return member;
   }
 
   #forgetIfGone({ node, state, isListed }: Entry): void {
     if (isListed || state !== "dead" || !this.#members.delete(node)) return;
+    this.#nodes = undefined;
     this.#ring = undefined;
     this.#events.forgotten(node);
   }

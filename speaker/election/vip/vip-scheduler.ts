@@ -22,7 +22,7 @@ import {
 import { type Vip, VipTable } from "./vip-table.ts";
 import { type VipContext, VipView } from "./vip-view.ts";
 
-/** Most work in one step, in compared candidates. Each VIP costs at least WORK_PER_VIP. */
+/** Most work in one step, in compared speakers. Each VIP costs at least WORK_PER_VIP. */
 const WORK_PER_STEP = 1000;
 const WORK_PER_VIP = 20;
 
@@ -113,7 +113,7 @@ export class VipScheduler {
       this.#queue.delete(vip);
       if (kind === "rivalSeen") this.dispatch(vip, { kind }, now);
       this.dispatch(vip, { kind: "evaluate" }, now);
-      work += WORK_PER_VIP + (this.#open.has(vip) ? vip.nodes.length : 0);
+      work += WORK_PER_VIP + (this.#open.has(vip) ? this.#context.membership.nodes.length : 0);
       if (!this.#needsOrderSoon(vip)) vip.forgetOrder();
     }
   }

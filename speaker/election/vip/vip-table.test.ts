@@ -4,8 +4,15 @@ import { VipTable } from "./vip-table.ts";
 
 test("the order follows the candidates of the latest row", () => {
   const table = new VipTable();
-  const orders = ["cba", "db"].map((nodes) => table.upsert(rowOf(nodes))[0]?.order.join(""));
-  expect(orders).toEqual(["abc", "bd"]);
+  const speakers = ["d", "c", "b", "a"];
+  const orders = ["cba", "db"].map((nodes) => table.upsert(rowOf(nodes))[0]?.orderAmong(speakers));
+  expect(orders.map((order) => order?.nodes.join(""))).toEqual(["abc", "bd"]);
+});
+
+test("a candidate is in the order once it has a speaker", () => {
+  const [vip] = new VipTable().upsert(rowOf("abc"));
+  expect(vip?.orderAmong(["c", "b"]).nodes).toEqual(["b", "c"]);
+  expect(vip?.orderAmong(["c", "b", "a"]).nodes).toEqual(["a", "b", "c"]);
 });
 
 test("an address that moves to another group changes both groups", () => {

@@ -8,14 +8,21 @@ import type { Named } from "./interfaces.ts";
 /** A list of candidates, indexed. Most VIPs share one. */
 interface Candidates {
   readonly list: readonly Candidate[];
-  readonly nodes: readonly string[];
   readonly byNode: ReadonlyMap<string, Candidate>;
+}
+
+/** The candidates that have one of these speakers, in order of rank. */
+export interface Order {
+  readonly speakers: readonly string[];
+  readonly nodes: readonly string[];
+  /** The index of each in `nodes`. */
+  readonly places: ReadonlyMap<string, number>;
 }
 
 /** Most lists of candidates that are remembered for sharing. */
 const MAX_LISTS = 64;
 
-const NOBODY: Candidates = { list: [], nodes: [], byNode: new Map() };
+const NOBODY: Candidates = { list: [], byNode: new Map() };
 
 /** One VIP, or several that must be on the same node, such as those of a dual-stack Service. */
 export class Vip {
@@ -32,21 +39,23 @@ export class Vip {
   /** See `AddressRow`. */
   metalLbNode: string | undefined;
   #candidates = NOBODY;
-  #order: readonly string[] | undefined;
-  #places: ReadonlyMap<string, number> | undefined;
+  #order: Order | undefined;
 
   constructor(name: string) {
     this.name = name;
   }
 
-  /** All candidates, in no particular order. */
-  get nodes(): readonly string[] {
-    return this.#candidates.nodes;
-  }
-
-  /** All candidates, in order of rank. */
-  get order(): readonly string[] {
-    this.#order ??= rank(this.name, this.#candidates.list);
+  /**
+   * Ranks the candidates among `speakers`. Each costs a hash, and a cluster can have far more
+   * nodes than speakers.
+   */
+  orderAmong(speakers: readonly string[]): Order {
+    if (this.#order?.speakers !== speakers) {
+      const candidates = speakers.flatMap((node) => this.candidateOf(node) ?? []);
+      const nodes = rank(this.name, candidates);
+      const places = new Map(nodes.map((node, index) => [node, index]));
+      this.#order = { speakers, nodes, places };
+    }
     return this.#order;
   }
 
@@ -62,16 +71,9 @@ export class Vip {
     return (this.candidateOf(node) ?? this.#candidates.list[0])?.interfaces ?? "all";
   }
 
-  /** The candidate's index in `order`. Other nodes sort after all candidates. */
-  placeOf(node: string): number {
-    this.#places ??= new Map(this.order.map((each, index) => [each, index]));
-    return this.#places.get(node) ?? Infinity;
-  }
-
   /** Frees the memory of an order that isn't needed soon. Most VIPs stay on their node. */
   forgetOrder(): void {
     this.#order = undefined;
-    this.#places = undefined;
   }
 
   /** Adds or replaces a row. All rows of a group have the same candidates. */
@@ -135,7 +137,6 @@ export class VipTable {
     const content = JSON.stringify(list);
     const indexed = this.#candidates.get(content) ?? {
       list,
-      nodes: list.map(({ node }) => node),
       byNode: new Map(list.map((candidate) => [candidate.node, candidate])),
     };
     if (this.#candidates.size >= MAX_LISTS) this.#candidates.clear();

@@ -17,7 +17,7 @@ import type { FitCache } from "./fit-cache.ts";
 import { hasAddress } from "./interfaces.ts";
 import type { PreemptDelay } from "./preempt-delay.ts";
 import type { Readiness, Role } from "./readiness.ts";
-import type { Vip } from "./vip-table.ts";
+import type { Order, Vip } from "./vip-table.ts";
 
 /** A backup waits a whole skew time for this number of better candidates, and less for others. */
 const WHOLE_SKEWS = 3;
@@ -158,7 +158,7 @@ export class VipView {
   get isBlocked(): boolean {
     const { membership, own } = this.#context;
     if (this.rival !== undefined || this.#hasInterface || own.info.isStopping) return false;
-    const running = this.#vip.order.filter((node) => {
+    const running = this.#order.nodes.filter((node) => {
       return node === this.#node || isRunning(membership.get(node));
     });
     return running[0] === this.#node && !running.some((node) => this.isCandidate(node));
@@ -202,7 +202,7 @@ export class VipView {
    * same order, so the first one takes the VIP at once, and the others don't race for it.
    */
   get takeoverDelayMs(): number {
-    const ahead = this.#vip.order.filter((node) => this.#hasEarlierTurn(node));
+    const ahead = this.#order.nodes.filter((node) => this.#hasEarlierTurn(node));
     return skewsAfter(ahead.length) * SKEW_MS;
   }
 
@@ -225,7 +225,7 @@ export class VipView {
       if (peers.infoOf(other.node)?.isSynced !== true) return compareFitness(other, leader) < 0;
       return this.#compare(other, leader, byRank) < 0;
     };
-    const ahead = this.#vip.nodes
+    const ahead = membership.nodes
       .filter((node) => isRunning(membership.get(node)))
       .flatMap((node) => this.#standingAgainst(leader, node) ?? [])
       .filter(preempts)
@@ -233,6 +233,10 @@ export class VipView {
       .map(({ node }) => node);
     const left = after === undefined ? ahead : ahead.slice(ahead.indexOf(after) + 1);
     return left.find((node) => this.#canReact(node)) ?? left[0];
+  }
+
+  get #order(): Order {
+    return this.#vip.orderAmong(this.#context.membership.nodes);
   }
 
   /** The member's speaker answers, and its table is up to date with the API server. */
@@ -246,7 +250,7 @@ export class VipView {
    * then, it would move twice.
    */
   get #hasFirstStarted(): boolean {
-    const first = this.#vip.order.find((node) => {
+    const first = this.#order.nodes.find((node) => {
       return node === this.#node || this.isCandidate(node) || this.#isExpected(node);
     });
     return first === undefined || !this.#isExpected(first);
@@ -296,7 +300,7 @@ export class VipView {
   #compare(a: Standing, b: Standing, byRank = false): number {
     return compareStandings(a, b, {
       isSticky: !byRank && this.#context.failback === "sticky",
-      placeOf: (node) => this.#vip.placeOf(node),
+      placeOf: (node) => this.#order.places.get(node) ?? Infinity,
     });
   }
 
