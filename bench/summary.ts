@@ -4,6 +4,7 @@
  */
 import type { Figure } from "./figure.ts";
 import * as footprint from "./footprint/cases.ts";
+import { sizeTable } from "./size/figures.ts";
 
 /** The pages with such tables, from the root of the repository. */
 export const SUMMARY_PAGES = ["README.md", "docs/benchmarks.md"] as const;
@@ -64,9 +65,10 @@ const FAILOVER: readonly Row[] = [
   outage("Time until no more requests fail", "the last failed request begins"),
 ];
 
-const TABLES: Readonly<Record<string, readonly Row[]>> = {
-  failover: FAILOVER,
-  costs: COSTS,
+const TABLES: Readonly<Record<string, (figures: readonly Figure[]) => string>> = {
+  failover: (figures) => comparison(FAILOVER, figures),
+  costs: (figures) => comparison(COSTS, figures),
+  size: sizeTable,
 };
 
 /**
@@ -76,17 +78,20 @@ const TABLES: Readonly<Record<string, readonly Row[]>> = {
  */
 export function withFigures(page: string, figures: readonly Figure[]): string {
   return page.replaceAll(MARKED_TABLE, (_, name: string) => {
-    const rows = TABLES[name];
-    if (rows === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
-    const columns = COLUMNS.filter(({ names }) => rows.some(({ bench }) => bench in names));
-    const lines = rows.map((row) => {
-      const cells = columns.map((column) => cellOf(row, column, figures));
-      return `| ${row.title} | ${cells.join(" | ")} |`;
-    });
-    const header = `| | ${columns.map(({ title }) => title).join(" | ")} |`;
-    const table = [header, `|---|${"---|".repeat(columns.length)}`, ...lines].join("\n");
-    return `<!-- figures: ${name} -->\n\n${table}\n\n<!-- end -->`;
+    const table = TABLES[name];
+    if (table === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
+    return `<!-- figures: ${name} -->\n\n${table(figures)}\n\n<!-- end -->`;
   });
+}
+
+function comparison(rows: readonly Row[], figures: readonly Figure[]): string {
+  const columns = COLUMNS.filter(({ names }) => rows.some(({ bench }) => bench in names));
+  const lines = rows.map((row) => {
+    const cells = columns.map((column) => cellOf(row, column, figures));
+    return `| ${row.title} | ${cells.join(" | ")} |`;
+  });
+  const header = `| | ${columns.map(({ title }) => title).join(" | ")} |`;
+  return [header, `|---|${"---|".repeat(columns.length)}`, ...lines].join("\n");
 }
 
 function cellOf(row: Row, { names }: Column, figures: readonly Figure[]): string {

@@ -55,6 +55,11 @@ export class Cgroup {
     if (limits?.memory !== undefined) this.#limitMemory(parseQuantity(limits.memory));
   }
 
+  /** Moves a running process into the cgroup. */
+  add(pid: number): void {
+    for (const path of this.#paths()) writeNumber(join(path, "cgroup.procs"), pid);
+  }
+
   /** A command that runs this one inside the cgroup, with the same pid. */
   argvInside(argv: readonly string[]): string[] {
     const enter = this.#paths().map((path) => `echo $$ >${path}/cgroup.procs`);

@@ -1,11 +1,12 @@
-import type { HeraldOptions } from "../../../lab/cluster/herald-workloads.ts";
+import { type HeraldOptions, heraldWorkloads } from "../../../lab/cluster/herald-workloads.ts";
 import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { ProcessTable, isSameProcess } from "../../../lab/cluster/processes.ts";
 import { labFolder } from "../../../lab/cluster/state.ts";
 import { grantCpuRequest } from "../../../lab/kubelet/pod-program.ts";
 import { HERALD_NAMESPACE, READY_ANNOTATION } from "../../../lab/kubelet/pods.ts";
-import type { Lab } from "../../../lab/lab.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { poll } from "../../../lab/poll.ts";
+import type { KubeObject } from "../../../lib/kube/objects.ts";
 import { outputOf } from "../situations/client/wire.ts";
 import { deployment } from "../walkthrough/manifests.ts";
 import { ArpClient, type Move } from "./arp-client.ts";
@@ -59,9 +60,14 @@ export class Fleet implements Disposable {
     return fleet;
   }
 
-  /** Returns when the DaemonSet exists. */
-  startSpeakers(): Promise<void> {
-    return this.lab.applyHerald(this.#herald);
+  /** Returns when the DaemonSet exists. `template` is a strategic merge patch for its pods. */
+  async startSpeakers(template?: object): Promise<void> {
+    if (template === undefined) return this.lab.applyHerald(this.#herald);
+    const workloads = heraldWorkloads({ controllers: 1, ...this.#herald });
+    const daemonSet = workloads.find((each) => (each as KubeObject).kind === "DaemonSet");
+    const patch = JSON.stringify({ spec: { template } });
+    const argv = ["patch", "--local", "-f", "-", "-o", "json", "-p", patch];
+    await this.lab.apply(await this.lab.kubectl(argv, { input: JSON.stringify(daemonSet) }));
   }
 
   /** Stops the controller and all speakers, and starts them with these changes. Doesn't wait. */
@@ -86,12 +92,25 @@ export class Fleet implements Disposable {
   }
 
   /** Returns when the Services exist. */
-  async addServices(count: number): Promise<void> {
-    const services = Array.from({ length: count }, () => service(this.#serviceCount++));
-    const parts = Map.groupBy(services, (_, index) => index % PARALLEL_KUBECTLS);
-    const create = (part: object[]): Promise<string> =>
-      this.lab.kubectl(["create", "--validate=false", "-f", "-"], { input: listOf(part) });
-    await Promise.all(parts.values().map(create));
+  addServices(count: number): Promise<void> {
+    return this.#create(Array.from({ length: count }, () => service(this.#serviceCount++)));
+  }
+
+  /** Adds Ready Nodes with a taint that keeps the speakers away. Call it once. */
+  addNodeObjects(count: number): Promise<void> {
+    return this.#create(Array.from({ length: count }, (_, number) => nodeObject(number)));
+  }
+
+  /** The client sends an HTTP request to each Service, with an empty ARP cache. Counts failures. */
+  async countUnserved(): Promise<number> {
+    const output = "--output=jsonpath={.items[*].status.loadBalancer.ingress[0].ip}";
+    const vips = (await this.lab.kubectl(["get", "services", ...OF_APP, output])).match(/\S+/g);
+    await outputOf(this.lab, CLIENT, ["ip", "neighbor", "flush", "to", POOL.cidr]);
+    const curl = ["curl", "--silent", "--noproxy", "*", "--parallel", "--max-time", "3"];
+    const urls = (vips ?? []).flatMap((vip) => ["--output", "/dev/null", `http://${vip}/`]);
+    const argv = [...curl, "--write-out", "%{http_code}\n", ...urls];
+    const { stdout } = await this.lab.exec(CLIENT, argv);
+    return this.#serviceCount - stdout.split("\n").filter((code) => code === "200").length;
   }
 
   /** Waits until every Service has an IP address and two ready endpoints. */
@@ -134,6 +153,14 @@ export class Fleet implements Disposable {
 
   [Symbol.dispose](): void {
     this.client[Symbol.dispose]();
+  }
+
+  async #create(objects: readonly object[]): Promise<void> {
+    const parts = Map.groupBy(objects, (_, index) => index % PARALLEL_KUBECTLS);
+    const argv = ["create", "--validate=false", "-f", "-"];
+    const create = (part: object[]): Promise<string> =>
+      this.lab.kubectl(argv, { input: listOf(part), timeoutMs: PATIENCE_MS });
+    await Promise.all(parts.values().map(create));
   }
 
   /** One rule on each node stands in for kube-proxy, so that connection tests pass. */
@@ -193,6 +220,17 @@ function service(number: number): object {
       // There are fewer than 2,800 node ports.
       allocateLoadBalancerNodePorts: false,
     },
+  };
+}
+
+function nodeObject(number: number): object {
+  const ready = { type: "Ready", status: "True", lastHeartbeatTime: new Date().toISOString() };
+  return {
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name: `inner${number}` },
+    spec: { taints: [{ key: "example.com/inner", effect: "NoSchedule" }] },
+    status: { conditions: [ready] },
   };
 }
 

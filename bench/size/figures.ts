@@ -1,0 +1,76 @@
+/** The cases and metrics of the benchmark `size`, and its table for users. */
+import { type Figure, printFigure } from "../figure.ts";
+
+export interface Size {
+  readonly speakers: number;
+  /** Those without a speaker are only objects. */
+  readonly nodes: number;
+  readonly services: number;
+}
+
+export const MANY_SPEAKERS: Size = { speakers: 20, nodes: 20, services: 200 };
+export const MANY_OBJECTS: Size = { speakers: 3, nodes: 1000, services: 1000 };
+export const SIMULATED: readonly Size[] = [10, 100, 250].map((nodes) => {
+  return { speakers: nodes, nodes, services: 200 };
+});
+
+const METRICS = {
+  start: { metric: "time until all speakers are ready", unit: "s" },
+  startMoves: { metric: "moves during the start", unit: "" },
+  settle: { metric: "time to settle", unit: "s", goal: "< 30 s" },
+  starvedMoves: { metric: "moves during CPU starvation", unit: "" },
+  recover: { metric: "time to settle after CPU starvation", unit: "s", goal: "< 30 s" },
+  unserved: { metric: "VIPs that fail a request after that time", unit: "", goal: "0" },
+  failover: { metric: "failover of one node", unit: "s", goal: "< 2 s" },
+  quarter: { metric: "failover of a quarter of the nodes", unit: "s", goal: "< 2 s" },
+  needless: { metric: "needless moves", unit: "", goal: "0" },
+  cpu: { metric: "CPU of an idle speaker", unit: "% of a core" },
+  memory: { metric: "memory of a speaker (RSS)", unit: "MB" },
+  packets: { metric: "datagrams that an idle speaker sends", unit: "packets/s" },
+} as const;
+
+export type Metric = keyof typeof METRICS;
+export type Report = (metric: Metric, value: number) => void;
+
+const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
+  "Time to settle": ["settle"],
+  "A node dies": ["failover"],
+  "A quarter dies": ["quarter"],
+  "Needless moves": ["needless"],
+  "An idle speaker": ["cpu", "memory", "packets"],
+};
+
+/** @param kind what runs, such as "real" or "simulated" */
+export function caseOf({ speakers, nodes, services }: Size, kind: string): string {
+  const count = (value: number): string => value.toLocaleString("en-US");
+  const objects = nodes === speakers ? "" : `${count(nodes)} Nodes, `;
+  return `${speakers} ${kind} speakers, ${objects}${count(services)} Services`;
+}
+
+export function reporterFor(name: string): Report {
+  return (metric, value) =>
+    printFigure({ bench: "size", case: name, ...METRICS[metric], value, samples: 1 });
+}
+
+/** In Markdown. A cell is empty if its case doesn't measure that. */
+export function sizeTable(figures: readonly Figure[]): string {
+  const cases = [
+    ...[MANY_SPEAKERS, MANY_OBJECTS].map((size) => caseOf(size, "real")),
+    ...SIMULATED.map((size) => caseOf(size, "simulated")),
+  ];
+  const rows = cases.map((name) => {
+    const ofCase = figures.filter((figure) => figure.bench === "size" && figure.case === name);
+    const find = (key: Metric): Figure[] =>
+      ofCase.filter(({ metric }) => metric === METRICS[key].metric);
+    const cells = Object.values(COLUMNS).map((keys) => keys.flatMap(find).map(format).join(", "));
+    return [name, ...cells];
+  });
+  const header = ["Cluster", ...Object.keys(COLUMNS)];
+  const lines = [header, header.map(() => "---"), ...rows];
+  return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
+function format({ value, unit }: Figure): string {
+  if (unit === "") return String(value);
+  return `${value.toFixed(value < 10 ? 1 : 0)} ${unit}`.replace(" %", "%");
+}
