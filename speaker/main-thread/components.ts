@@ -270,7 +270,7 @@ function createReporters(context: Context): Reporters {
       recorder,
       reports,
       node,
-      hasMembership: speakerPods !== undefined,
+      knowsPeers: () => speakerPods?.isSynced === true,
       mayRun: (name) => speakerPods?.mayRun(name) === true,
       servicesOf: (address) =>
         table.servicesOf(address).flatMap((key) => informers.services.get(key) ?? []),

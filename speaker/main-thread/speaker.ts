@@ -25,11 +25,15 @@ export const STUCK_THREAD_MS = 5_000;
 const POD_ATTEMPTS = 3;
 const POD_RETRY_MS = 500;
 /**
- * Longest wait for the objects that say who else announces VIPs, after the other informers have
- * synced (milliseconds): the other speakers' pods, and during a migration, MetalLB's pods and
- * ServiceL2Statuses.
+ * Longest wait for the ServiceL2Statuses and MetalLB's pods, after the other informers have synced
+ * (milliseconds). During a migration, these objects say which nodes MetalLB has chosen.
  */
 const LEADERS_WITHIN_MS = 15_000;
+/**
+ * Longest wait for the other speakers' pods, after the other informers have synced (milliseconds).
+ * A speaker can announce without them, but it then competes with all others for every VIP.
+ */
+const PEERS_WITHIN_MS = 60_000;
 /**
  * For this long after a failed liveness probe, a request to stop counts as a restart by that probe
  * (milliseconds).
@@ -79,10 +83,11 @@ export class Speaker {
     // With an incomplete table, nodes would announce addresses that belong to others.
     const synced = Promise.all(informers.map((informer) => informer.whenSynced()));
     await Promise.race([synced, stopped]);
-    // A speaker that doesn't know the others competes with them for every VIP. But it can announce,
-    // and older CRDs of MetalLB lack ServiceL2Status, so this wait has a limit.
+    await Promise.race([speakerPods?.whenSyncedWithin(PEERS_WITHIN_MS), stopped]);
+    // This wait has a limit, because older CRDs of MetalLB lack ServiceL2Status, and the speaker
+    // can announce without these objects.
     await Promise.race([
-      Promise.all([leaders.whenSynced(), metalLbSpeakers.whenSynced(), speakerPods?.whenSynced()]),
+      Promise.all([leaders.whenSynced(), metalLbSpeakers.whenSynced()]),
       sleep(this.#options.clock, LEADERS_WITHIN_MS, signal),
     ]);
     if (signal.aborted) return;

@@ -425,7 +425,7 @@ describe("while datagrams take all of the speaker's time", () => {
       now += 50;
       return handle(input, at);
     };
-    while (now < 60_000) conclude(...outputs);
+    for (let turn = 0; turn < 1_200; turn++) conclude(...outputs);
     return elector.lastInputAt;
   }
 

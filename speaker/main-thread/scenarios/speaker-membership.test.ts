@@ -67,7 +67,7 @@ describe("Speaker with membership", () => {
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
   });
 
-  test("waits for its peers before it competes for VIPs, but only for 15 s", async () => {
+  test("waits for its peers before it competes for VIPs, but only for a minute", async () => {
     cluster = new Cluster();
     cluster.membership = true;
     const { api, clock, threads } = cluster;
@@ -76,7 +76,7 @@ describe("Speaker with membership", () => {
       options?.labelSelector === SPEAKER_LABELS ? new Promise(() => {}) : list(type, options);
     addService(api, "svc1", "172.20.255.200");
     await cluster.start("node1");
-    await clock.advance(10_000);
+    await clock.advance(55_000);
     expect(threads.get("node1")?.tables).toEqual([]);
     await clock.advance(5_000);
     expect(threads.get("node1")?.tables).toHaveLength(1);

@@ -60,9 +60,14 @@ export class SpeakerPods {
     void this.#informer.whenSynced().then(() => this.#reportPeers());
   }
 
-  /** Resolves after the first call of `onPeers`. */
-  whenSynced(): Promise<void> {
-    return this.#informer.whenSynced();
+  /** Resolves after the first call of `onPeers`, or after `ms` milliseconds. */
+  whenSyncedWithin(ms: number): Promise<void> {
+    return this.#informer.whenSyncedWithin(ms);
+  }
+
+  /** Whether the first list has arrived. */
+  get isSynced(): boolean {
+    return this.#informer.isSynced;
   }
 
   stop(): Promise<void> {
