@@ -96,7 +96,8 @@ async function watch(fleet: Fleet, metric: "settle" | "recover", report: Report)
 }
 
 async function failOver(fleet: Fleet, report: Report): Promise<number> {
-  const hasVips = (): boolean => fleet.client.cache.values().some((node) => node === VICTIM);
+  const vips = await fleet.vips();
+  const hasVips = (): boolean => vips.some((vip) => fleet.client.cache.get(vip) === VICTIM);
   assert.ok(hasVips(), `${VICTIM} has no VIP to lose`);
   const beginMs = Date.now();
   await fleet.lab.powerOff(VICTIM);

@@ -101,13 +101,18 @@ export class Fleet implements Disposable {
     return this.#create(Array.from({ length: count }, (_, number) => nodeObject(number)));
   }
 
+  /** The IPs that the Services have now. */
+  async vips(): Promise<string[]> {
+    const output = "--output=jsonpath={.items[*].status.loadBalancer.ingress[0].ip}";
+    return (await this.lab.kubectl(["get", "services", ...OF_APP, output])).match(/\S+/g) ?? [];
+  }
+
   /** The client sends an HTTP request to each Service, with an empty ARP cache. Counts failures. */
   async countUnserved(): Promise<number> {
-    const output = "--output=jsonpath={.items[*].status.loadBalancer.ingress[0].ip}";
-    const vips = (await this.lab.kubectl(["get", "services", ...OF_APP, output])).match(/\S+/g);
+    const vips = await this.vips();
     await outputOf(this.lab, CLIENT, ["ip", "neighbor", "flush", "to", POOL.cidr]);
     const curl = ["curl", "--silent", "--noproxy", "*", "--parallel", "--max-time", "3"];
-    const urls = (vips ?? []).flatMap((vip) => ["--output", "/dev/null", `http://${vip}/`]);
+    const urls = vips.flatMap((vip) => ["--output", "/dev/null", `http://${vip}/`]);
     const argv = [...curl, "--write-out", "%{http_code}\n", ...urls];
     const { stdout } = await this.lab.exec(CLIENT, argv);
     return this.#serviceCount - stdout.split("\n").filter((code) => code === "200").length;
