@@ -10,7 +10,7 @@ export const METALLB: LoadBalancer = {
   template: {
     metadata: {
       annotations: {
-        [PROGRAM_ANNOTATION]: join(import.meta.dirname, "failover/metallb-program.ts"),
+        [PROGRAM_ANNOTATION]: join(import.meta.dirname, "metallb-program.ts"),
       },
     },
     spec: {

@@ -58,7 +58,7 @@ exit
 checkHeraldBuilt();
 const stalled = {
   env: {
-    NODE_OPTIONS: `--import=${join(import.meta.dirname, "../failover/stall-main-thread.ts")}`,
+    NODE_OPTIONS: `--import=${join(import.meta.dirname, "stall-main-thread.ts")}`,
   },
 };
 const lab = await Lab.up({ name: "bench-bfd", nodes: 1 });

@@ -18,7 +18,6 @@ import { installMetalLb } from "../../test/peers/metallb/installation.ts";
 import { enterDocker } from "../enter-docker.ts";
 import { listOption, numberOption } from "../options.ts";
 import { Samples, wantedRuns } from "../samples.ts";
-import { forgetConnections } from "./outage.ts";
 
 /** An outage is over after this time without a failure, in which the client sends 125 requests. */
 const QUIET_MS = 5_000;
@@ -239,5 +238,22 @@ async function printLogs(victim: string, offAt: number): Promise<void> {
       const ms = Date.parse(time) - offAt;
       if (ms > 0) console.log(`  ${ms} ${node} ${line}`);
     }
+  }
+}
+
+/**
+ * Deletes the conntrack entries of earlier runs. For two minutes, they would send a connection with
+ * the same source port to the pod of an earlier run, also if that pod's node is down.
+ */
+async function forgetConnections(lab: KindLab, vip: string): Promise<void> {
+  for (const node of lab.nodes) {
+    // conntrack gives up if an entry expires meanwhile. Its exit code is also 1 without any entry.
+    await eventually(
+      async () => {
+        const { stderr } = await lab.exec(node, ["conntrack", "--delete", `--orig-dst=${vip}`]);
+        assert.match(stderr, /flow entries have been deleted/);
+      },
+      { timeoutMs: 10_000, what: `conntrack to delete the entries on ${node}` },
+    );
   }
 }
