@@ -2,25 +2,32 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../../lab/eventually.ts";
-import type { Lab } from "../../../lab/lab.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   type ConditionView,
   WITHIN,
   addressOf,
+  assignmentOf,
+  eventsOf,
   expectAddress,
   expectRefusal,
   serviceOf,
 } from "../../../lab/observers/observe.ts";
+import { NODE } from "../../../lab/programs.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { expectErrors } from "../logged-errors.ts";
 import { app, service } from "../walkthrough/manifests.ts";
+import { TENANT, addressOfThief, asTenant, createThief, forgeEvent } from "./tenant.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;
+/** Only for the attacks, because the controller avoids an address after a conflict. */
+const VIP = "172.20.250.110";
+const REQUESTS_VIP = { "metallb.io/loadBalancerIPs": VIP };
 const TEAM = "test.herald/team";
 /** An admission policy that refuses every ServiceL2Status. */
 const HOUSE_RULE = `
@@ -45,6 +52,111 @@ const RED = { matchLabels: { [TEAM]: "red" } };
 
 describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, (lab) => {
   afterEach(() => clear(lab()));
+
+  // A tenant with the role `edit` in one namespace, and a host on the LAN, attack default/web.
+  describe("attackers", () => {
+    beforeAll(async () => {
+      await lab().kubectl(["create", "namespace", TENANT]);
+      const binding = ["rolebinding", TENANT, "--clusterrole=edit", `--user=${TENANT}`];
+      await lab().kubectl(["create", ...binding, "-n", TENANT]);
+      await eventually(() => asTenant(lab(), ["auth", "can-i", "create", "events"]), {
+        ...WITHIN,
+        what: "the tenant's permissions",
+      });
+    });
+    beforeEach(async () => {
+      await lab().apply(
+        [pool("main", [`${VIP}-172.20.250.119`]), advertisement("all")].join("\n---\n"),
+      );
+    });
+    afterEach(async () => {
+      await asTenant(lab(), ["delete", "services", "--all"]);
+      await lab().kubectl(["delete", "events", "--all", "-n", "default"]);
+    });
+
+    test("a forged event takes no IP, and gives no advice or history", async () => {
+      // Without pods, it was never announced. So a real conflict would move it.
+      await lab().apply(service({ name: "web" }));
+      await expectAddress(lab(), "web", VIP);
+      await createThief(lab(), REQUESTS_VIP);
+      const conflict = `Another machine answers for ${VIP}. Its MAC address is 02:00:00:00:66:01.`;
+      await forgeEvent(lab(), "AddressConflict", `${conflict} Run forged.sh to fix it.`);
+      await forgeEvent(
+        lab(),
+        "nodeAssigned",
+        'announcing from node "forged" with protocol "layer2"',
+      );
+
+      // The condition shows that the controller has reconciled the Service after the events.
+      await lab().kubectl(["annotate", "service", "web", "-n", "default", "metallb.io/later=yes"]);
+      await eventually(
+        async () =>
+          expect((await assignmentOf(lab(), "web"))?.message).toContain("metallb.io/later"),
+        { ...WITHIN, what: "a reconciliation" },
+      );
+      await expectAddress(lab(), "web", VIP);
+      expect(await addressOfThief(lab())).toBeUndefined();
+      const { stdout } = await lab().herald(["status", "--output", "json"]);
+      expect(stdout).toContain("default/web");
+      expect(stdout).not.toMatch(/forged|66:01/);
+    });
+
+    test("a tenant that takes the port of a shared IP loses the IP, however busy", async () => {
+      const annotations = { ...REQUESTS_VIP, "metallb.io/allow-shared-ip": "key" };
+      await lab().apply(service({ name: "web", annotations }));
+      await expectAddress(lab(), "web", VIP);
+      await createThief(lab(), annotations);
+      await eventually(async () => assert.equal(await addressOfThief(lab()), VIP), {
+        ...WITHIN,
+        what: "a shared IP",
+      });
+
+      const takePort = [{ op: "replace", path: "/spec/ports/0/port", value: 80 }];
+      await asTenant(lab(), [
+        "patch",
+        "service",
+        "thief",
+        "--type=json",
+        "-p",
+        JSON.stringify(takePort),
+      ]);
+      let turn = 0;
+      await eventually(
+        async () => {
+          // Each change would extend a grace period.
+          await asTenant(lab(), ["label", "--overwrite", "service", "thief", `turn=${turn++}`]);
+          assert.equal(await addressOfThief(lab()), undefined);
+        },
+        { ...WITHIN, what: "the tenant loses the IP" },
+      );
+      await expectAddress(lab(), "web", VIP);
+    });
+
+    test("1,500 ARP frames with as many MAC addresses cause one event", async () => {
+      await lab().apply(app({ name: "web", annotations: REQUESTS_VIP }));
+      await expectAddress(lab(), "web", VIP);
+      const link = await lab().exec(CLIENT, ["ip", "-oneline", "link", "show", "eth0"]);
+      const flood = [
+        NODE,
+        join(import.meta.dirname, "arp-flood-program.ts"),
+        String(Number.parseInt(link.stdout)),
+        await lab().nodeMac(CLIENT),
+        VIP,
+        "1500",
+      ];
+      const conflicts = await eventually(
+        async () => {
+          expect(await lab().exec(CLIENT, flood)).toMatchObject({ code: 0 });
+          const events = await eventsOf(lab(), "web");
+          const found = events.filter((event) => event.startsWith("AddressConflict"));
+          assert.ok(found.length > 0, events.join("\n"));
+          return found;
+        },
+        { ...WITHIN, what: "a report of the conflict" },
+      );
+      expect(conflicts).toHaveLength(1);
+    });
+  });
 
   test("an overlapping pool reports why, affects no other, and works once corrected", async () => {
     expectErrors(lab(), "configurationRefused", "configRefused");
