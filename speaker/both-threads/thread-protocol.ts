@@ -23,6 +23,7 @@ type ForwardedKind =
   | "handingOver"
   | "settled"
   | "unreachable"
+  | "unreadable"
   | "nodeDown"
   | "member"
   | "memberInterfaces";

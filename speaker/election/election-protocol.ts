@@ -202,6 +202,8 @@ export type MemberOutput =
       /** The speaker's datagrams arrive, but aren't encrypted with a key that this speaker has. */
       readonly hasOtherKey?: boolean;
     }
+  /** The node's speaker has the right key, but sent a message that this version can't read. */
+  | { readonly kind: "unreadable"; readonly node: string }
   /** Neither the node's speaker nor its kernel answers. */
   | {
       readonly kind: "nodeDown";

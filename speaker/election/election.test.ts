@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { FakeCluster } from "./cluster-fake.ts";
 import { addressOf, linkOf, rowOf, VIP } from "./context-fake.ts";
 import type { ElectionInput } from "./election-protocol.ts";
+import { Envelopes } from "./messages/envelope.ts";
 
 const stop = { kind: "stop", handsOver: false } as const;
 const handOver = { kind: "stop", handsOver: true } as const;
@@ -255,6 +256,20 @@ test("a datagram with another key, or from a node that isn't listed, is dropped"
   ]);
   const unlisted = new FakeCluster("ab").start("a").tell("a", listOf("a")).start("b");
   expect(unlisted.runUntil(0).outputs("dropped")[0]).toMatchObject({ reason: "notAMember" });
+});
+
+test("a speaker with the right key, but another format, is reported once", () => {
+  const keys = [new Uint8Array(32)];
+  const cluster = FakeCluster.settled("abc", { keys });
+  const send = (node: string, key: Uint8Array): void => {
+    const message = { sender: node, records: [], body: { kind: "new" } as never };
+    for (const bytes of new Envelopes([key], { next: () => 0 }).pack(message)) {
+      cluster.tell("a", { kind: "datagram", from: addressOf(node), bytes });
+    }
+  };
+  for (const node of "bbd") send(node, new Uint8Array(32));
+  send("c", new Uint8Array(32).fill(1));
+  expect(cluster.outputs("unreadable")).toMatchObject([{ node: "b" }]);
 });
 
 test("time must not go back", () => {

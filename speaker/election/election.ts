@@ -225,6 +225,7 @@ export class Election implements Elector {
       const reason = typeof message === "string" ? message : "notAMember";
       this.#outputs.push({ kind: "dropped", reason });
       if (reason === "otherKey" || reason === "notEncrypted") this.#reports.otherKey(from);
+      if (reason === "unknownMessage") this.#reports.unreadable(from);
       return;
     }
     this.#received(now);

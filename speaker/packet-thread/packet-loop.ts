@@ -346,6 +346,7 @@ export class PacketLoop {
       case "blocked":
       case "settled":
       case "unreachable":
+      case "unreadable":
       case "nodeDown":
         post(output);
         return [];

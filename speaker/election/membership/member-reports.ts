@@ -18,6 +18,7 @@ export class MemberReports {
   /** When to report a dead member whose kernel answers. */
   readonly #unreachableAt = new Map<string, Instant | "reported">();
   readonly #withOtherKey = new Set<string>();
+  readonly #unreadable = new Set<string>();
   /** The members whose kernel has answered, even if their speaker never has. */
   readonly #withKernelAnswer = new Set<string>();
 
@@ -64,7 +65,17 @@ export class MemberReports {
     }
   }
 
+  /** A message from this address has the right key, but an unknown format. Reported only once. */
+  unreadable(address: string): void {
+    for (const { node, address: own } of this.#membership.all()) {
+      if (own !== address || this.#unreadable.has(node)) continue;
+      this.#unreadable.add(node);
+      this.#emit({ kind: "unreadable", node });
+    }
+  }
+
   forget(node: string): void {
+    this.#unreadable.delete(node);
     this.#endUnreachable(node);
     if (this.#states.get(node) === "down") this.#setState(node, "away");
     this.#states.delete(node);

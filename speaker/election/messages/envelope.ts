@@ -84,7 +84,8 @@ export class Envelopes {
       return decodeMessage(textOf(whole)) ?? "unknownMessage";
     } catch (error) {
       if (error instanceof DecodeError || (error instanceof Error && "code" in error)) {
-        return "malformed";
+        // Only a speaker has the key, so its datagram is of another version.
+        return isSealed === 1 ? "unknownMessage" : "malformed";
       }
       throw error;
     }
