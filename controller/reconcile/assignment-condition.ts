@@ -38,8 +38,7 @@ export function assignmentCondition(
 /**
  * Compares the condition with the one that Herald would write for the addresses in the status. The
  * message is the record, because a condition has no field for addresses, and tenants can write
- * annotations. If the wording changes in an upgrade, all origins are `foreign`, which matters only
- * for an address that is in the status of two Services.
+ * annotations. So its opening must stay the same in all versions.
  */
 export function originOf(service: Service): Origin {
   const message = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";

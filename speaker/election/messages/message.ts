@@ -3,6 +3,9 @@
  * fields, kinds of messages, and claims that it doesn't know. `reads` says which version of the
  * format the sender understands, so a later version knows when it can use something new.
  *
+ * The names of the fields in this file are the format, so don't rename them. test/released/ has
+ * recordings.
+ *
  * Messages can arrive late, twice, or in another order. Incarnations, versions, and sequence
  * numbers make all three harmless. Senders shorten their lists to the limits that receivers check.
  */

@@ -1,0 +1,25 @@
+/** Reads the schemas in crds/, for tests that need no API server. */
+
+import { readFileSync } from "node:fs";
+import { load } from "js-yaml";
+
+/** The part of an OpenAPI schema that says which fields and values an object can have. */
+export interface Schema {
+  readonly type: string;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly required?: readonly string[];
+  readonly items?: Schema;
+  readonly enum?: readonly unknown[];
+}
+
+interface Definition {
+  readonly spec: { versions: { name: string; schema: { openAPIV3Schema: Schema } }[] };
+}
+
+/** @param file such as "bgppeer" */
+export function schemaOf(file: string, version = "v1beta1"): Schema {
+  const text = readFileSync(new URL(`../../crds/${file}.yaml`, import.meta.url), "utf8");
+  const found = (load(text) as Definition).spec.versions.find(({ name }) => name === version);
+  if (found === undefined) throw new Error(`crds/${file}.yaml has no version ${version}.`);
+  return found.schema.openAPIV3Schema;
+}

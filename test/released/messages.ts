@@ -1,0 +1,80 @@
+/** One message of each kind, with all fields and states of version 0.1.0. */
+
+import type {
+  Body,
+  Claim,
+  MemberRecord,
+  Message,
+} from "../../speaker/election/messages/message.ts";
+
+const MAC = "02:00:00:00:00:01";
+
+const records: MemberRecord[] = [
+  { node: "a", incarnation: 1_767_225_600_000, state: "alive", isDown: false, version: 5 },
+  { node: "b", incarnation: 2, state: "suspect", isDown: false, version: 6 },
+  { node: "c", incarnation: 3, state: "dead", isDown: true, version: 7 },
+  { node: "d", incarnation: 4, state: "left", isDown: false, version: 0 },
+];
+
+const manyClaims = Array.from({ length: 400 }, (_, index): Claim => ({
+  address: `2001:db8::${index + 1}`,
+  state: "leader",
+  term: 1 + index,
+}));
+
+function from(body: Body): Message {
+  return { sender: "a", records: [], body };
+}
+
+/** By the name of the recording. The type requires a sample for each new kind of message. */
+export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Message> = {
+  directPing: from({ kind: "ping", sequence: 1 }),
+  ping: from({ kind: "ping", sequence: 1, origin: "c" }),
+  pingReq: from({ kind: "pingReq", sequence: 2, target: "b" }),
+  ack: from({ kind: "ack", sequence: 3, target: "b", origin: "c", digest: 4_000_000_000 }),
+  gossip: { ...from({ kind: "gossip", wantsReply: true }), records },
+  pull: from({ kind: "pull", publishers: ["b", "c"] }),
+  update: from({
+    kind: "update",
+    update: {
+      publisher: "a",
+      base: 4,
+      version: 5,
+      info: {
+        isSynced: true,
+        hasQuorum: true,
+        isStopping: false,
+        ignoresCordon: true,
+        interfaces: [
+          {
+            name: "eth0",
+            mac: MAC,
+            addresses: ["192.0.2.1/24", "2001:db8::1/64"],
+            hasIpv6: true,
+            isSecondary: false,
+          },
+          {
+            name: "br0",
+            mac: MAC,
+            addresses: [],
+            hasIpv6: false,
+            isSecondary: true,
+            isHostOnly: true,
+          },
+        ],
+        macs: [MAC],
+      },
+      claims: [
+        { address: "192.0.2.10", state: "pending", term: 1_767_225_600_000 },
+        { address: "192.0.2.11", state: "leader", term: 2 },
+        { address: "192.0.2.12", state: "releasing", term: 3, successor: "b" },
+        { address: "2001:db8::13", state: "conflict", term: 4, mac: MAC },
+      ],
+      removed: ["192.0.2.14"],
+    },
+  }),
+  longUpdate: from({
+    kind: "update",
+    update: { publisher: "a", base: 0, version: 1, claims: manyClaims, removed: [] },
+  }),
+};

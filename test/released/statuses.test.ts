@@ -1,0 +1,142 @@
+import { expect, test } from "vitest";
+import { markMessage, markOf, wasUnmarked } from "../../controller/down-nodes/pod-marks.ts";
+import { originOf } from "../../controller/reconcile/assignment-condition.ts";
+import { formerPool } from "../../lib/config/annotations.ts";
+import { VALID } from "../../lib/config/check-each.ts";
+import { wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
+import type { CustomResource, Pod, Service } from "../../lib/kube/objects.ts";
+import type { ContestedService } from "../../lib/status/contested-services.ts";
+import { controllerSettingsOf } from "../../lib/status/controller-settings.ts";
+import { keyOfReport, refutedReportsOf } from "../../lib/status/down-nodes.ts";
+import { leaderStatus, routeStatus, sessionStatus } from "../../lib/status/parse-statuses.ts";
+import { type SpeakerStatus, speakerStatusOf } from "../../lib/status/speaker-status.ts";
+import { type Schema, schemaOf } from "../crds/schemas.ts";
+import { readSamples } from "./samples.ts";
+
+const STATUSES = readSamples<Record<string, object>>("0.1.0/statuses.yaml");
+const { newService, refusedService, markedPod, unmarkedPod } = readSamples<{
+  newService: Service;
+  refusedService: Service;
+  markedPod: Pod;
+  unmarkedPod: Pod;
+}>("0.1.0/objects.yaml");
+
+const since = "2026-01-01T00:00:00Z";
+const address = "192.0.2.10";
+const mac = "02:00:00:00:00:01";
+const service = "default/web";
+const loadBalancerClass = "example.com/herald";
+
+function sample(kind: string, name = "node1"): CustomResource {
+  return { metadata: { name }, status: STATUSES[kind] };
+}
+
+/** Fails if the API server would drop a field, miss one, or refuse its type or value. */
+function expectFits(value: unknown, schema: Schema | undefined, path: string): void {
+  const type = Array.isArray(value) ? "array" : (typeof value).replace("number", "integer");
+  expect(schema?.type, path).toBe(type);
+  expect(schema?.enum ?? [value], path).toContain(value);
+  if (typeof value !== "object" || value === null) return;
+  for (const field of schema?.required ?? []) expect(value, path).toHaveProperty(field);
+  for (const [key, inner] of Object.entries(value)) {
+    expectFits(inner, schema?.items ?? schema?.properties?.[key], `${path}.${key}`);
+  }
+}
+
+test.each(Object.entries(STATUSES))("the CRD %s accepts the status of 0.1.0", (kind, status) => {
+  expectFits(status, schemaOf(kind).properties?.["status"], "status");
+});
+
+test("reads a ServiceL2Status of 0.1.0", () => {
+  const connections = { attempts: 4, connected: 3, refused: 1 };
+  expect(leaderStatus(sample("servicel2status"))).toMatchObject({
+    service,
+    node: "node1",
+    since,
+    reason: "LeaderDead",
+    mac,
+    interfaces: ["eth0"],
+    test: {
+      from: "node2",
+      result: "Connected",
+      address,
+      mac,
+      node: "node3",
+      ports: [80],
+      connections,
+    },
+  });
+});
+
+test("reads a ServiceBGPStatus and a BGPSessionState of 0.1.0", () => {
+  expect(routeStatus(sample("servicebgpstatus"))).toMatchObject({
+    service,
+    node: "node1",
+    peers: ["router"],
+  });
+  expect(sessionStatus(sample("bgpsessionstate"))).toMatchObject({
+    node: "node1",
+    bgpPeer: "router",
+    peer: "192.0.2.254",
+    vrf: "red",
+    state: "Established",
+    since,
+    families: ["IPv4", "IPv6"],
+    nextHops: { IPv4: "192.0.2.1" },
+    prefixesSent: 2,
+    bfd: "Up",
+    reason: "WaitingForTurn",
+    lastError: "An error",
+  });
+});
+
+test("reads a SpeakerStatus of 0.1.0", () => {
+  // Its readers only cast it, so the type is what must still agree with the sample.
+  const expected: SpeakerStatus = {
+    process: { id: "abc", port: 7472, scheme: "HTTPS" },
+    settings: {
+      loadBalancerClass,
+      ignoreExcludeLb: true,
+      failback: "sticky",
+      connectionDraining: true,
+      answerPing: true,
+    },
+    downNodes: [{ node: "node2", since, neverHeard: true }],
+    unreachableNodes: ["node3"],
+    hasOtherKey: true,
+    addressConflicts: [{ address, mac, node: "node3", isUnconfirmed: true }],
+    addressesWithoutInterface: [address],
+    poolWarnings: [{ pool: "main", reason: "GatewayInPool", address }],
+    draining: [{ address, formerLeader: "node2" }],
+    firewallProblems: [{ feature: "answerPing", reason: "NftablesFailed", detail: "An error" }],
+    moves: [
+      { at: since, from: "node2", reason: "LeaderDead", interruptionMs: 1100, services: [service] },
+    ],
+  };
+  expect(speakerStatusOf(sample("speakerstatus"))).toEqual(expected);
+});
+
+test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
+  const state = sample("configurationstate", "controller");
+  const contested: ContestedService = { service, reason: "StatusContested", at: since };
+  expect(controllerSettingsOf([state])).toMatchObject({
+    loadBalancerClass,
+    chartWarnings: "A warning",
+  });
+  expect(refutedReportsOf([state]).map(keyOfReport)).toEqual([
+    keyOfReport({ node: "node2", reporter: "node1", since }),
+  ]);
+  expect(state.status).toMatchObject({ contestedServices: [contested] });
+  expect(sample("ipaddresspool").status).toMatchObject({ conditions: [{ type: VALID }] });
+});
+
+test("recognizes the addresses that 0.1.0 has assigned", () => {
+  expect([newService, refusedService].map(originOf)).toEqual(["assigned", "kept"]);
+  expect(formerPool(newService.metadata)).toBe("main");
+  expect(wasNeverAnnounced(newService.status?.conditions)).toBe(true);
+});
+
+test("recognizes the marks of 0.1.0, so that it can take them back", () => {
+  expect(markOf(markedPod)).toBe(markMessage("node2", "abc"));
+  expect(wasUnmarked(unmarkedPod)).toBe(true);
+});
