@@ -4,15 +4,22 @@ import { pod, resource, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../summary/cluster-report.ts";
 import { problemsOf } from "../summary/report-fake.ts";
 
-test("the chart's warnings are one finding", () => {
-  const settings = { chartWarnings: "No effect:\n  a\n  b (use c)\n\nThe limit is low." };
+test.each([
+  ["one warning", "The limit is low.", "The limit is low."],
+  [
+    "two warnings",
+    "No effect:\n  a\n  b (use c)\n\nThe limit is low.",
+    "No effect: a, b (use c). The limit is low.",
+  ],
+])("a chart with %s causes one finding", (_, chartWarnings, message) => {
+  const settings = { chartWarnings };
   const configurationStates = [resource("controller", {}, { settings })];
   const { problems } = explainCluster(snapshotWith({ configurationStates }));
   expect(problems).toMatchObject([
     {
       severity: "warning",
       reason: "ChartValues",
-      message: "No effect: a, b (use c). The limit is low.",
+      message,
     },
   ]);
 });

@@ -20,6 +20,12 @@ import { explainCluster } from "../summary/cluster-report.ts";
 import { webWith } from "../summary/report-fake.ts";
 
 describe("a Service that no node announces", () => {
+  const labels = { tier: "front" };
+  const sharer = service("web", "10.0.0.1", {
+    labels,
+    annotations: { "metallb.io/allow-shared-ip": "key" },
+  });
+
   test.each<[string, Partial<Snapshot>, RegExp]>([
     [
       "no advertisement includes the pool",
@@ -40,6 +46,19 @@ describe("a Service that no node announces", () => {
         ],
       },
       /^NoAdvertisement: "layer2" would announce pool "pool", but its serviceSelectors don't match/,
+    ],
+    [
+      "it has a sharing key, and no advertisement",
+      { services: [sharer], l2Advertisements: [] },
+      /^NoAdvertisement/,
+    ],
+    [
+      "it has a sharing key, and its advertisement has serviceSelectors",
+      {
+        services: [sharer],
+        l2Advertisements: [resource("layer2", { serviceSelectors: [{ matchLabels: labels }] })],
+      },
+      /^SharedAddressWithSelectors/,
     ],
     [
       "no pod is ready",
