@@ -13,8 +13,8 @@ export interface PoolView {
 }
 
 /**
- * A JSON merge patch for ipaddresspools/status. Counters beyond 2^53 are raw JSON, exact to the
- * last digit.
+ * A JSON merge patch for ipaddresspools/status. The counters are raw JSON, so they are exact
+ * beyond 2^53.
  */
 export interface PoolStatusPatch {
   readonly status: Readonly<Record<string, unknown>>;
@@ -94,6 +94,5 @@ function effectOf(errors: readonly FieldError[], inUse: Pool | undefined): strin
  * `JSON.rawJSON` (Node 22 and later) yet.
  */
 function exactInteger(value: bigint): unknown {
-  if (value <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(value);
   return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(String(value));
 }

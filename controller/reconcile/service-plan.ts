@@ -160,7 +160,7 @@ function requestsOtherAddress(allocator: Allocator, request: AllocationRequest):
 
 /** With PreferDualStack, one of two requested addresses is better than none. */
 function allocateOneOfTwo(allocator: Allocator, request: AllocationRequest): void {
-  if (!request.oneIsEnough || request.addresses.length < 2) return;
+  if (!request.oneIsEnough) return;
   for (const address of request.addresses) {
     if (!request.families.includes(address.family)) continue;
     const single = { ...request, addresses: [address], families: [address.family] };

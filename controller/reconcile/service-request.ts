@@ -118,15 +118,14 @@ function readSharing(
   return { sharing: sharingTerms(key, backend, ports, isRequested) };
 }
 
-/** The families of the cluster IPs, the primary one (ipFamilies[0]) first. */
+/** The families of the cluster IPs. Kubernetes lists the primary one first. */
 function familiesOf(service: Service): IpFamily[] {
   const texts = service.spec.clusterIPs ?? [service.spec.clusterIP];
   const families = new Set<IpFamily>();
   for (const text of texts.map(nonEmpty)) {
     if (text !== undefined && text !== "None") families.add(familyOf(text));
   }
-  const primary = service.spec.ipFamilies?.[0];
-  return [...families].sort((a, b) => Number(b === primary) - Number(a === primary));
+  return [...families];
 }
 
 /** @throws Error with a clause for the user. */
