@@ -1,8 +1,8 @@
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
-import { describe, expect, test } from "vitest";
+import { type AddressInfo, createServer, Socket } from "node:net";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Node } from "../../lib/kube/objects.ts";
-import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { FakeClock, settle } from "../../lib/runtime/clock-fake.ts";
 import { type TcpProbe, probeByTcp, silentNodes } from "./kubelet-probe.ts";
 
 function nodeAt(...addresses: string[]): Node {
@@ -37,12 +37,53 @@ describe("the probe of a kubelet", () => {
     ["answered", { control: 1, "2001:db8::1": 299 }],
     ["answered", { control: 999, "192.0.2.1": 1_100 }],
     ["inconclusive", {}],
+    ["inconclusive", { control: 1_050 }],
   ])("is %s with the answers %o", async (expected, delays) => {
     expect(await probe(delays, nodeAt("192.0.2.1", "2001:db8::1"))).toBe(expected);
   });
 
   test("is inconclusive for a Node without an address", async () => {
     expect(await probe({ control: 1 }, nodeAt())).toBe("inconclusive");
+  });
+
+  test.each([
+    [10_255, 10_255],
+    [0, 10_250],
+  ])(
+    "of a Node with the port %i goes to %i, at one internal IP of each family",
+    async (Port, port) => {
+      const node = nodeAt("192.0.2.1", "192.0.2.2", "2001:db8::1");
+      node.status?.addresses?.unshift({ type: "ExternalIP", address: "198.51.100.1" });
+      Object.assign(node.status ?? {}, { daemonEndpoints: { kubeletEndpoint: { Port } } });
+      const clock = new FakeClock();
+      const tcpProbe = vi.fn<TcpProbe>((_target, _signal, onAnswer) => onAnswer());
+      void silentNodes({ suspects: [node], controls: [] }, { clock, tcpProbe });
+      await clock.advance(100);
+      expect(tcpProbe.mock.calls.map(([target, { aborted }]) => ({ ...target, aborted }))).toEqual([
+        { host: "192.0.2.1", port, aborted: true },
+        { host: "2001:db8::1", port, aborted: true },
+      ]);
+    },
+  );
+
+  test.each([
+    ["a reset", true, ["ECONNRESET"]],
+    ["a firewall's rejection over IPv6", true, ["EACCES"]],
+    ["a firewall's rejection over IPv4", true, ["EHOSTUNREACH", "EHOSTUNREACH"]],
+    ["one failed ARP request", false, ["EHOSTUNREACH"]],
+    ["a missing route", false, ["ENETUNREACH", "ENETUNREACH"]],
+  ])("takes %s for an answer: %s", async (_, expected, codes) => {
+    const errors = codes.map((code) => Object.assign(new Error(code), { code }));
+    const connect = vi.spyOn(Socket.prototype, "connect").mockImplementation(function (
+      this: Socket,
+    ) {
+      return this.destroy(errors.shift());
+    });
+    onTestFinished(() => connect.mockRestore());
+    const onAnswer = vi.fn();
+    probeByTcp({ host: "127.0.0.1", port: 1 }, new AbortController().signal, onAnswer);
+    await settle();
+    expect(onAnswer).toHaveBeenCalledTimes(Number(expected));
   });
 
   test("takes an open port and a closed one for an answer", async () => {

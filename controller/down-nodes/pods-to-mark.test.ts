@@ -131,6 +131,13 @@ describe("the pods to mark when node a is down", () => {
     expect(marked([tcp, udp, otherNumber])).toEqual(["1", "3"]);
   });
 
+  test("are limited, however many namespaces forge endpoints", () => {
+    const slices = Array.from({ length: MAX_PODS + 1 }, (_, index) =>
+      slice(`tenant${index}/web`, "1@a", "2@b"),
+    );
+    expect(marked(slices)).toHaveLength(MAX_PODS);
+  });
+
   test("can't be protected or crowded out by another namespace", () => {
     const forged = Array.from({ length: 2 * MAX_PODS }, (_, index) => `x${index}@a`);
     const slices = [

@@ -18,3 +18,14 @@ test.each([
   expect(await askByHttp("127.0.0.1", { port, scheme: "HTTP" }, clock)).toBe(expected);
   expect(await askByHttp("127.0.0.1", { port, scheme: "HTTPS" }, clock)).toBeUndefined();
 });
+
+test("waits for a busy speaker once it has accepted the connection", async () => {
+  const clock = new FakeClock();
+  const server = createServer((_request, response) => {
+    void clock.advance(1_000).then(() => response.end("1234"));
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  expect(await askByHttp("127.0.0.1", { port, scheme: "HTTP" }, clock)).toBe("1234");
+});

@@ -1,0 +1,331 @@
+/** Which pods and endpoints change when node a is down, also if requests fail or come too late. */
+import { describe, expect, test } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
+import {
+  daemonSets,
+  type Endpoint,
+  endpointSlices,
+  type Pod,
+  pods,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
+} from "../../lib/kube/objects.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
+import { Cluster, clusterWith, NAMESPACE, ownedBy } from "./cluster-fake.ts";
+
+const WEB = { namespace: "default", name: "web" };
+const A1 = { namespace: "default", name: "a1" };
+const REASONS = { 403: "Forbidden", 404: "NotFound", 409: "Conflict", 500: "InternalError" };
+
+type Step = (cluster: Cluster) => unknown;
+
+function spec(fields: Service["spec"], name = "web"): Step {
+  return ({ client }) => client.put(services, { metadata: { ...WEB, name }, spec: fields });
+}
+
+/** Changes the pod a1. */
+function pod(edit: (object: Pod) => unknown): Step {
+  return ({ client }) => {
+    const object = client.peek(pods, A1) ?? expect.unreachable();
+    edit(object);
+    client.put(pods, object);
+  };
+}
+
+function endpoint(address: string, fields: Partial<Endpoint>, name = "web"): Step {
+  return ({ client }) => {
+    const slice = client.peek(endpointSlices, { ...WEB, name }) ?? expect.unreachable();
+    Object.assign(slice.endpoints?.find(({ addresses }) => addresses[0] === address) ?? {}, fields);
+    client.put(endpointSlices, slice);
+  };
+}
+
+/** Moves the other pod of the Service into a slice of its own. */
+function secondSlice(name: string, port = "http"): Step {
+  return (cluster) => {
+    cluster.setService("web", ["a1"]);
+    cluster.setService("second", [name], { "kubernetes.io/service-name": "web" });
+    for (const slice of cluster.client.peekAll(endpointSlices)) {
+      const ports = [{ name: slice.metadata.name === "web" ? "http" : port, port: 80 }];
+      cluster.client.put(endpointSlices, { ...slice, ports });
+    }
+  };
+}
+
+/** Node b announces the Service: over BGP to these peers, or else in layer 2 mode. */
+function announced(peers?: string[]): Step {
+  const status = { node: "b", serviceNamespace: "default", serviceName: "web", peers };
+  const type = peers === undefined ? serviceL2Statuses : serviceBgpStatuses;
+  return ({ client }) =>
+    client.put(type, { metadata: { namespace: NAMESPACE, name: "b" }, status });
+}
+
+function fails(
+  verb: "get" | "list" | "patch",
+  plural: string,
+  code: keyof typeof REASONS,
+  times = Infinity,
+): Step {
+  const error = new KubeError({ code, reason: REASONS[code], message: "no" });
+  return ({ client }) => client.failNext({ verb, plural, times, error });
+}
+
+/** Takes the step once, between the controller's read and its write. */
+function beforePatch(plural: string, step: Step): Step {
+  return (cluster) => {
+    const { patch } = cluster.client;
+    cluster.client.patch = (type, name, body, options) => {
+      if (type.plural === plural && options?.dryRun !== true) {
+        cluster.client.patch = patch;
+        step(cluster);
+      }
+      return patch(type, name, body, options);
+    };
+  };
+}
+
+function ofDaemonSet(uid: string, generation?: string): Step {
+  const withKey = (key: string): Record<string, string> =>
+    generation === undefined ? {} : { [key]: generation };
+  return (cluster) => {
+    const annotations = withKey("deprecated.daemonset.template.generation");
+    cluster.client.put(daemonSets, {
+      metadata: { ...WEB, name: "a", uid: "current", annotations },
+    });
+    cluster.owners.set("a1", {
+      ...ownedBy("DaemonSet", { uid }),
+      labels: withKey("pod-template-generation"),
+    });
+    cluster.setPod("a1");
+  };
+}
+
+async function outageAfter(...steps: Step[]): Promise<Cluster> {
+  const cluster = clusterWith("a1", "b1");
+  for (const step of steps) step(cluster);
+  await cluster.powerOffA();
+  await cluster.clock.advance(2_000);
+  return cluster;
+}
+
+async function recover(cluster: Cluster, ms = 3_000): Promise<void> {
+  cluster.silent.clear();
+  await cluster.report({ b: [], c: [] }, ms);
+}
+
+const LOCAL = spec({ externalTrafficPolicy: "Local" });
+const notReady: Step = (cluster) => cluster.setPod("a1", { ready: "False" });
+const inOtherService: Step = (cluster) => cluster.setService("other", ["a1", "b1"]);
+
+describe("a pod", () => {
+  test.each<[string, ...Step[]]>([
+    ["its Service has TCP ports", spec({ ports: [{ port: 80 }] })],
+    ["it has a host name in a Service that isn't headless", endpoint("a1", { hostname: "a" })],
+    ["the other pod is in another slice", secondSlice("b1")],
+    ["the other endpoint has no conditions, which means ready", endpoint("b1", { conditions: {} })],
+    ["the VIP of its Local Service has moved", LOCAL, announced()],
+    ["routers reach the other pod of its Local Service", LOCAL, announced(["router"])],
+    ["the CRD ServiceBGPStatus is missing", fails("list", "servicebgpstatuses", 404)],
+    ["the first write has a conflict", fails("patch", "pods", 409, 1)],
+    [
+      "the first read of its DaemonSet fails",
+      ofDaemonSet("current", "1"),
+      fails("get", "daemonsets", 500, 1),
+    ],
+    ["it has two IPs", pod(({ status }) => status?.podIPs?.unshift({ ip: "fd00::1" }))],
+  ])("is marked, and leaves its slice, if %s", async (_, ...steps) => {
+    const cluster = await outageAfter(...steps);
+    expect([await cluster.marked(), cluster.events]).toEqual([["a1"], ["a1"]]);
+    expect(await cluster.serving()).not.toContain("a1");
+  });
+
+  test.each<[string, ...Step[]]>([
+    ["its Service has session affinity", spec({ sessionAffinity: "ClientIP" })],
+    ["its Service has a UDP port", spec({ ports: [{ port: 51_820, protocol: "UDP" }] })],
+    ["its Service is headless", spec({ clusterIP: "None" })],
+    ["its Service ignores readiness", spec({ publishNotReadyAddresses: true })],
+    ["its Service has internalTrafficPolicy: Local", spec({ internalTrafficPolicy: "Local" })],
+    ["no router reaches the other pod of its Local Service", LOCAL, announced([])],
+    [
+      "the routes of its Local Service can't be read",
+      LOCAL,
+      announced(),
+      fails("list", "servicebgpstatuses", 500),
+    ],
+    ["the pod in another slice isn't ready", secondSlice("b1!")],
+    ["the pod in another slice serves another port", secondSlice("b1", "metrics")],
+    ["the other pod terminates", endpoint("b1", { conditions: { terminating: true } })],
+    ["it terminates", pod(({ metadata }) => Object.assign(metadata, { deletionTimestamp: "now" }))],
+    [
+      "it has replaced the pod in the slice",
+      pod(({ metadata }) => Object.assign(metadata, { uid: "new" })),
+    ],
+    [
+      "its ReplicaSet doesn't control it",
+      pod(({ metadata }) =>
+        Object.assign(metadata.ownerReferences?.[0] ?? {}, { controller: false }),
+      ),
+    ],
+    ["its DaemonSet was replaced", ofDaemonSet("former", "1")],
+    ["its DaemonSet has no template generation", ofDaemonSet("current")],
+    ["its kubelet has called it not ready", notReady],
+    ["its kubelet calls it not ready just before the write", beforePatch("pods", notReady)],
+    [
+      "the check of the admission policy fails",
+      ({ client }) => {
+        const { patch } = client;
+        const error = new KubeError({ code: 500, reason: REASONS[500], message: "no" });
+        client.patch = (type, name, body, options) =>
+          options?.dryRun ? Promise.reject(error) : patch(type, name, body, options);
+      },
+    ],
+  ])("is left alone if %s", async (_, ...steps) => {
+    const cluster = await outageAfter(...steps);
+    expect([await cluster.marked(), cluster.events]).toEqual([[], []]);
+    expect(await cluster.serving()).toContain("a1");
+  });
+
+  test("is left alone if the reports end while it's read", async () => {
+    const cluster = clusterWith("a1", "b1");
+    const get = cluster.client.get.bind(cluster.client);
+    cluster.client.get = async (type, name) => {
+      await sleep(cluster.clock, 1_500);
+      return get(type, name);
+    };
+    await cluster.powerOffA();
+    await recover(cluster);
+    expect(cluster.events).toEqual([]);
+  });
+
+  test.each<[string, ...Step[]]>([
+    ["is gone", ({ client }) => client.remove(pods, A1)],
+    ["is gone at the write", fails("patch", "pods", 404)],
+    ["keeps changing", fails("patch", "pods", 409)],
+    ["has a slice that keeps changing", fails("patch", "endpointslices", 409)],
+    ["is the only one, but isn't ready", (cluster) => cluster.setService("web", ["a1!"])],
+    [
+      "is the only one of a headless Service",
+      (cluster) => cluster.setService("web", ["a1"]),
+      spec({ clusterIP: "None" }),
+    ],
+  ])("causes no warning if it %s", async (_, ...steps) => {
+    const cluster = await outageAfter(...steps);
+    await cluster.clock.advance(25_000);
+    expect(cluster.warnings).toEqual([]);
+  });
+
+  test.each<[string, Step, RegExp]>([
+    ["its clients are bound to it", spec({ sessionAffinity: "ClientIP" }), /bind .*default\/web$/],
+    ["RBAC forbids its mark", fails("patch", "pods", 403), /keep failing/],
+    ["RBAC forbids changes of its slice", fails("patch", "endpointslices", 403), /endpointslices/],
+    ["its slice can't be written", fails("patch", "endpointslices", 500), /keep failing/],
+  ])("causes one warning if %s", async (_, step, expected) => {
+    const cluster = await outageAfter(step);
+    await cluster.clock.advance(25_000);
+    expect(cluster.warnings).toEqual([expect.stringMatching(expected)]);
+  });
+});
+
+describe("another slice of a marked pod", () => {
+  test.each<[string, Step]>([
+    ["its Service ignores readiness", spec({ publishNotReadyAddresses: true }, "other")],
+    ["it has another IP", endpoint("a1", { addresses: ["old"] }, "other")],
+    ["the endpoint terminates", endpoint("a1", { conditions: { terminating: true } }, "other")],
+    ["it has followed already", endpoint("a1", { conditions: { ready: false } }, "other")],
+  ])("isn't written if %s", async (_, step) => {
+    const { client } = await outageAfter(inOtherService, step);
+    const patches = client.calls.filter(({ verb }) => verb === "patch");
+    expect(patches.map(({ name }) => name?.name)).toEqual(["a1", "web"]);
+  });
+
+  test("keeps a change that came just before Herald's write", async () => {
+    const change = endpoint("b1", { addresses: ["new"] }, "other");
+    const cluster = await outageAfter(inOtherService, beforePatch("endpointslices", change));
+    expect(await cluster.serving("other")).toEqual(["new"]);
+  });
+});
+
+describe("when the node is back", () => {
+  const gate = (status: string): Step =>
+    pod((object) => {
+      Object.assign(object.spec ?? {}, { readinessGates: [{ conditionType: "Gate" }] });
+      object.status?.conditions?.unshift({ type: "Gate", status });
+    });
+
+  test.each<[string, Step]>([
+    ["it has a readiness gate that is open", gate("True")],
+    ["its write has a conflict", fails("patch", "pods", 409, 1)],
+    ["its write fails", fails("patch", "pods", 500, 2)],
+    ["the write of one slice has a conflict", fails("patch", "endpointslices", 409, 1)],
+  ])("a pod serves again although %s", async (_, step) => {
+    const cluster = await outageAfter(inOtherService);
+    step(cluster);
+    await recover(cluster);
+    expect(await cluster.serving()).toEqual(["a1", "b1"]);
+  });
+
+  test.each<[string, Step]>([
+    ["its readiness gate is closed", gate("False")],
+    [
+      "another program has called it not ready",
+      (cluster) => cluster.setPod("a1", { ready: "False", containers: "True" }),
+    ],
+  ])("a pod doesn't serve if %s", async (_, step) => {
+    const cluster = await outageAfter();
+    step(cluster);
+    await recover(cluster);
+    expect(await cluster.serving()).toEqual(["b1"]);
+  });
+
+  test("a pod serves before the speakers have withdrawn their reports", async () => {
+    const cluster = await outageAfter();
+    cluster.silent.clear();
+    await cluster.clock.advance(200);
+    expect(await cluster.serving()).toEqual(["a1", "b1"]);
+  });
+
+  test.each([
+    ["is silent", undefined, 1],
+    ["has restarted", "second", 0],
+  ])("and its speaker %s, the controller leaves the pods after a minute", async (_, id, hints) => {
+    const cluster = await outageAfter();
+    cluster.processes.set("a", id);
+    await recover(cluster, 62_000);
+    expect(await cluster.laterRequests()).toBe(0);
+    expect(cluster.notes.filter(({ event }) => event === "downNodePodsLeftMarked")).toHaveLength(
+      hints,
+    );
+  });
+});
+
+describe("a Service that loses its last other pod", () => {
+  test("gets its marked pod back, although no slice has followed the mark", async () => {
+    const cluster = await outageAfter(
+      (each) => each.setService("web", ["a1", "b1"], {}),
+      (each) => each.setService("single", ["a2"]),
+    );
+    await cluster.setReady("b1", false);
+    expect(await cluster.marked()).toEqual([]);
+  });
+
+  test("gets back a pod that an earlier controller has marked", async () => {
+    const cluster = new Cluster();
+    cluster.setService("web", ["a1", "b1"]);
+    const stop = cluster.start();
+    await cluster.powerOffA();
+    await stop();
+    cluster.start();
+    await cluster.setReady("b1", false);
+    expect(await cluster.serving()).toEqual(["a1"]);
+  });
+
+  test("doesn't get back a pod that another program has called not ready", async () => {
+    const cluster = await outageAfter();
+    const other = { reason: "Maintenance", message: "By an operator" };
+    pod(({ status }) => Object.assign(status?.conditions?.[0] ?? {}, other))(cluster);
+    await cluster.setReady("b1", false);
+    expect(await cluster.serving()).toEqual([]);
+  });
+});

@@ -1,0 +1,205 @@
+/** When a node counts as down, and what the user learns about it. */
+import { Registry } from "@prometheus-io/client";
+import { describe, expect, test } from "vitest";
+import { configurationStates, leases, speakerStatuses } from "../../lib/kube/objects.ts";
+import { refutedReportsOf } from "../../lib/status/down-nodes.ts";
+import { Cluster, clusterWith, NAMESPACE, neverHeard, STATE } from "./cluster-fake.ts";
+
+/** Each letter is a node. The controller runs on b. */
+interface Case {
+  readonly nodes?: string;
+  readonly silent: string;
+  readonly notReady?: string;
+  /** By default, b and c report a. */
+  readonly reports?: Parameters<Cluster["report"]>[0];
+}
+
+async function after({ nodes, silent, notReady = "", reports }: Case): Promise<Cluster> {
+  const cluster = new Cluster(nodes);
+  cluster.setService("web", ["a1", "b1"]);
+  for (const node of notReady) cluster.setNode(node, "Unknown");
+  for (const node of silent) cluster.silent.add(node);
+  cluster.start({ podName: "b" });
+  await cluster.report(reports ?? { b: ["a"], c: ["a"] }, 2_000);
+  return cluster;
+}
+
+describe("the pods of a reported node", () => {
+  const elsewhere = ["a", neverHeard("c")];
+
+  test.each<[string, Case]>([
+    ["it's one of two nodes", { nodes: "ab", silent: "a" }],
+    ["exactly half of the nodes are lost", { nodes: "abcd", silent: "a", notReady: "d" }],
+    [
+      "it has reported the larger side",
+      { silent: "a", reports: { a: ["b", "c"], b: ["a"], c: ["a"] } },
+    ],
+    [
+      "the first nodes for comparison aren't ready",
+      {
+        nodes: "abcdefgh",
+        silent: "acde",
+        notReady: "cde",
+        reports: { f: ["a"], g: ["a"], h: ["a"] },
+      },
+    ],
+    [
+      "the third node is at another site",
+      { silent: "ac", reports: { a: [neverHeard("c")], b: elsewhere, c: [neverHeard("a")] } },
+    ],
+  ])("are marked if %s", async (_, given) => {
+    expect(await (await after(given)).marked()).toEqual(["a1"]);
+  });
+
+  test.each<[string, Case, RegExp]>([
+    ["it isn't ready, but answers", { silent: "", notReady: "a" }, /it answers/],
+    ["no node answers", { silent: "abc" }, /no other node answers/],
+    ["only the controller's own node answers", { silent: "ac" }, /no other node answers/],
+    [
+      "most nodes are down or not ready",
+      { nodes: "abcde", silent: "a", notReady: "de" },
+      /more than half/,
+    ],
+    ["half of the speakers report it", { nodes: "abcde", silent: "a" }, /too few/],
+    [
+      "its second vote is from a node that isn't ready",
+      { nodes: "abcd", silent: "a", notReady: "c" },
+      /too few/,
+    ],
+    [
+      "two halves report each other",
+      {
+        nodes: "abcd",
+        silent: "ad",
+        reports: { a: ["b"], d: ["b"], b: ["a", "d"], c: ["a", "d"] },
+      },
+      /its side/,
+    ],
+  ])("stay ready if %s, and the log says so", async (_, given, why) => {
+    const cluster = await after(given);
+    expect(await cluster.marked()).toEqual([]);
+    expect(cluster.warnings.join()).toMatch(why);
+  });
+
+  test("stay ready if marking is turned off, but the metric shows the node", async () => {
+    const cluster = new Cluster();
+    const registry = new Registry();
+    cluster.setService("web", ["a1", "b1"]);
+    cluster.start({ marksPods: false, registry });
+    await cluster.powerOffA();
+    expect(await cluster.marked()).toEqual([]);
+    expect(await registry.metrics()).toContain('herald_node_down{node="a"} 1');
+    await cluster.report({ b: [], c: [] });
+    expect(await registry.metrics()).not.toContain("herald_node_down{");
+  });
+
+  test("stay ready if the admission policy has gone since the last outage", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.powerOffA();
+    cluster.silent.clear();
+    await cluster.report({ b: [], c: [] });
+    cluster.hasPolicy = false;
+    await cluster.powerOffA();
+    expect(await cluster.marked()).toEqual([]);
+  });
+
+  test("stay with their live kubelet when a speaker restarts", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.powerOffA();
+    cluster.setService("web", ["a1", "b1"]);
+    cluster.since = "2026-01-02T00:00:00Z";
+    await cluster.report({ c: [neverHeard("a")] }, 5_000);
+    expect(await cluster.marked()).toEqual([]);
+  });
+
+  test("are marked within a second of a new survivor, also in an old controller", async () => {
+    const cluster = clusterWith("a1", "b1!");
+    await cluster.clock.advance(700_000);
+    await cluster.powerOffA();
+    cluster.setService("web", ["a1", "b1"]);
+    await cluster.clock.advance(1_000);
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
+});
+
+test("each mark is counted once, and has one event", async () => {
+  const cluster = new Cluster();
+  const registry = new Registry();
+  cluster.setService("web", ["a1", "a2", "a3!", "b1", "c1"]);
+  cluster.start({ registry });
+  await cluster.powerOffA();
+  await cluster.clock.advance(3_000);
+  cluster.silent.clear();
+  await cluster.report({ b: [], c: [] });
+  expect(await registry.metrics()).toContain("herald_down_node_pods_marked_total 2");
+  expect([
+    cluster.events,
+    cluster.warnings.filter((each) => !/it answers/.test(String(each))),
+  ]).toEqual([["a1", "a2"], []]);
+  expect(cluster.notes.filter(({ node }) => node === "a")).toMatchObject([
+    { event: "downNodePodsMarked", marked: 2 },
+    { event: "downNodePodsUnmarked", unmarked: 2, msg: expect.stringContaining("speaker") },
+  ]);
+});
+
+test("each outage gets its own warning, which names ten Services at most", async () => {
+  const cluster = clusterWith("a1");
+  for (let index = 0; index < 11; index++) cluster.setService(`web${index}`, ["a1"]);
+  for (let outage = 0; outage < 2; outage++) {
+    await cluster.powerOffA();
+    await cluster.report({ b: [], c: [] });
+  }
+  const warning = expect.stringMatching(/: (default\/\w+, ){10}and 2 more$/);
+  expect(cluster.warnings).toEqual([warning, warning]);
+});
+
+describe("a report", () => {
+  test("of a speaker that is gone causes no warning, and few requests", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.report({ gone: ["a"], b: [neverHeard("c")] });
+    expect(await cluster.laterRequests()).toBeLessThan(20);
+    expect(cluster.warnings).toEqual([]);
+  });
+
+  test("ends when its SpeakerStatus is deleted, so that the next one gets a warning", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.report({ b: ["a"] });
+    cluster.client.remove(speakerStatuses, { namespace: NAMESPACE, name: "b" });
+    await cluster.clock.advance(1_000);
+    await cluster.report({ b: ["a"] });
+    expect(cluster.warnings).toHaveLength(2);
+  });
+
+  test("is refuted by the second renewal of its own node's Lease", async () => {
+    const cluster = clusterWith("a1", "b1");
+    const refuted = (): string[] =>
+      refutedReportsOf(cluster.client.peekAll(configurationStates)).map(({ node }) => node);
+    cluster.silent.add("a");
+    await cluster.report({ b: ["a", "c"], c: ["a"] });
+    for (const expected of [[], ["c"], ["c"]]) {
+      cluster.renewLease("c");
+      await cluster.clock.advance(4_000);
+      expect([refuted(), await cluster.marked()]).toEqual([expected, ["a1"]]);
+    }
+    await cluster.runKubelets(20);
+    expect([refuted(), await cluster.marked()]).toEqual([["a", "a", "c"], []]);
+  });
+
+  test("stays refuted for the plugin while other reports come and go", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.report({ b: ["a"] });
+    await cluster.runKubelets(20);
+    await cluster.report({ gone: ["x"] });
+    cluster.client.put(configurationStates, { metadata: STATE });
+    await cluster.clock.advance(5_000);
+    expect(refutedReportsOf(cluster.client.peekAll(configurationStates))).toHaveLength(1);
+  });
+
+  test("counts although the node has no Lease", async () => {
+    const cluster = clusterWith("a1", "b1");
+    cluster.client.remove(leases, { namespace: "kube-node-lease", name: "a" });
+    await cluster.powerOffA();
+    await cluster.clock.advance(30_000);
+    expect([await cluster.marked(), cluster.warnings]).toEqual([["a1"], []]);
+  });
+});
