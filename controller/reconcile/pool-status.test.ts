@@ -133,3 +133,28 @@ describe("a pool's status", () => {
     expect(of("p")).toContain('"status":"True","reason":"Accepted"');
   });
 });
+
+test.each(["assignedIPv4", "assignedIPv6", "availableIPv4", "availableIPv6"])(
+  "a pool's %s is corrected if only it is wrong",
+  (field) => {
+    const metadata = { name: "p" };
+    const view = { allocator: allocatorWith("10.0.0.0/24"), errors: [] };
+    const correct = JSON.stringify(poolStatusPatch({ metadata }, view, NOW));
+    const status = { ...JSON.parse(correct).status, [field]: 7 };
+    expect(JSON.stringify(poolStatusPatch({ metadata, status }, view, NOW))).toBe(correct);
+  },
+);
+
+const ERROR = { kind: "IPAddressPool", name: "p", path: "spec", message: "wrong" } as const;
+const OVERLAP = { ...ERROR, isConflict: true } as const;
+
+test.each([
+  ["was never valid", [], [ERROR], "no addresses"],
+  ["overlaps another", ["10.0.0.0/24"], [OVERLAP], "the rest"],
+  ["has become invalid", ["10.0.0.0/24"], [OVERLAP, ERROR], "as it was before"],
+])("a pool that %s says which of its addresses still work", (_, ranges, errors, expected) => {
+  const view = { allocator: allocatorWith(...ranges), errors };
+  expect(JSON.stringify(poolStatusPatch({ metadata: { name: "p" } }, view, NOW))).toContain(
+    expected,
+  );
+});

@@ -1,5 +1,6 @@
 /** Two Services swap their addresses, and never have the same one at once. */
 import { describe, expect, test } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
 import { WatchfulClient } from "./late-client-fake.ts";
 import { World } from "./world-fake.ts";
 
@@ -61,4 +62,19 @@ test("a controller that starts finds the exchange before, in the middle, and aft
     await world.lead({ client });
     await expectExchange(world, client);
   }
+});
+
+test("a Service shows its new address only after the other one has let go of it", async () => {
+  const world = new World();
+  world.pool("p", ["10.0.0.1-10.0.0.9"]);
+  world.service("blue", { annotations: { [IPS]: "10.0.0.2" }, ingress: ["10.0.0.1"] });
+  world.service("green", { ingress: ["10.0.0.2"] });
+  const client = new WatchfulClient(world);
+  await world.lead({ client });
+  await world.settle(5_000);
+  const error = new KubeError({ code: 500, reason: "InternalError", message: "no leader" });
+  world.client.failNext({ verb: "patch", plural: "services", error });
+  request(world, "green", IPS, "10.0.0.1");
+  await world.settle(5_000);
+  await expectExchange(world, client);
 });

@@ -57,11 +57,13 @@ test.each<[string, Service["spec"], object?]>([
   expect([addressOfThief(world), world.ip("web")]).toEqual([undefined, SHARED]);
 });
 
-test("a tenant can't keep the port by using up the writes of its Service", async () => {
+test.each([
+  ["losing and regaining the IP", "other"],
+  ["removing Herald's annotation", "k"],
+])("a tenant can't keep the port by %s until no write is left", async (_, key) => {
   const world = await sharedAddress();
   for (let turn = 0; turn < 20; turn++) {
-    // With the first annotation, it loses the IP. With the second one, it gets the IP back.
-    changeThief(world, {}, { [KEY]: turn % 2 === 0 ? "other" : "k" });
+    changeThief(world, {}, { [KEY]: turn % 2 === 0 ? key : "k" });
     await world.settle(AT_ONCE_MS);
   }
   changeThief(world, PORT_80);

@@ -1,0 +1,238 @@
+/** When the controller acts: at its start and end, in a grace period, and after lost messages. */
+import { describe, expect, test } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
+import { type KubeObject, nodes } from "../../lib/kube/objects.ts";
+import { LateClient } from "../scenarios/late-client-fake.ts";
+import { oneAddress, type World } from "../scenarios/world-fake.ts";
+
+const IP = "10.0.0.1";
+const KEY = "metallb.io/allow-shared-ip";
+
+function sharing(port: number): NonNullable<Parameters<World["service"]>[1]> {
+  return { annotations: { [KEY]: "k" }, spec: { ports: [{ port }] } };
+}
+
+function relabel(world: World, name: string): void {
+  world.change(name, ({ metadata }) => {
+    metadata.labels = { at: String(world.clock.now()) };
+  });
+}
+
+describe("a controller that starts", () => {
+  test.each(["services", "ipaddresspools", "namespaces"])(
+    "waits for the list of %s, and takes no address away",
+    async (plural) => {
+      const world = oneAddress("new");
+      world.service("old", { ingress: [IP] });
+      const client = new LateClient(world.client);
+      client.hold("list", plural);
+      await world.lead({ client });
+      await world.settle(5_000);
+      expect(world.patches()).toBe(0);
+      client.release();
+      await world.settle(5_000);
+      expect([world.ip("old"), world.ip("new")]).toEqual([IP, undefined]);
+    },
+  );
+
+  test.each([
+    ["older", 0, "b"],
+    ["as old, with a later name", 1, "a"],
+    ["newer", 2, "a"],
+  ])(
+    "gives a contested address to one Service, if the second is %s",
+    async (_, created, winner) => {
+      for (const status of [{}, { ingress: [IP] }]) {
+        const world = oneAddress();
+        world.service("a", { ...status, created: 1 });
+        world.service("b", { ...status, created });
+        await world.lead();
+        await world.settle(5_000);
+        expect(["a", "b"].filter((name) => world.ip(name) === IP)).toEqual([winner]);
+      }
+    },
+  );
+
+  test("continues the grace period of a sharing conflict", async () => {
+    const world = oneAddress();
+    world.service("a", sharing(80));
+    world.service("b", sharing(81));
+    const first = await world.lead();
+    world.change("a", ({ spec }) => Object.assign(spec, sharing(81).spec));
+    await world.settle(5_000);
+    await first.stop();
+    await world.lead();
+    await world.settle(5_000);
+    expect([world.ip("a"), world.ip("b")]).toEqual([IP, IP]);
+  });
+
+  test("lets Services share an address that one of another class has copied", async () => {
+    const world = oneAddress();
+    world.service("a", { ...sharing(80), ingress: [IP] });
+    world.service("other", { spec: { loadBalancerClass: "other" }, ingress: [IP] });
+    world.service("b", sharing(81));
+    await world.lead();
+    expect(world.ip("b")).toBe(IP);
+  });
+});
+
+describe("a controller that has stopped", () => {
+  test("doesn't start", async () => {
+    const world = oneAddress("a");
+    const controller = world.start();
+    await controller.stop();
+    void controller.lead();
+    await world.settle();
+    expect(world.client.calls).toEqual([]);
+    expect(await world.metrics.registry.metrics()).not.toContain("metallb_allocator");
+  });
+
+  test("repeats no write, and sends no other request", async () => {
+    const world = oneAddress("a");
+    const error = new KubeError({ code: 500, reason: "InternalError", message: "no leader" });
+    world.client.failNext({ verb: "patch", times: Infinity, error });
+    await (await world.lead()).stop();
+    world.client.calls.length = 0;
+    world.client.endWatches();
+    await world.settle(60_000);
+    expect(world.client.calls).toEqual([]);
+  });
+});
+
+test.each<[string, number, (world: World) => void]>([
+  ["the user edits a Service", 50_000, (world) => relabel(world, "b")],
+  ["only statuses change", 31_000, (world) => world.drop("b")],
+])("if %s after 20 s, a grace period ends after %i ms", async (_, endMs, step) => {
+  const world = oneAddress("a");
+  world.pool("q", ["10.1.0.1-10.1.0.9"]);
+  world.service("b");
+  await world.lead();
+  world.dropPool("p");
+  await world.settle(20_000);
+  step(world);
+  await world.settle(endMs - 20_000 - 100);
+  expect(world.ip("a")).toBe(IP);
+  await world.settle(200);
+  expect(world.ip("a")).toMatch(/^10\.1\./);
+});
+
+test("a second grace period is as long as the first", async () => {
+  const world = oneAddress("a");
+  await world.lead();
+  for (const pauseMs of [600_000, 0]) {
+    world.dropPool("p");
+    await world.settle(20_000);
+    expect(world.ip("a")).toBe(IP);
+    world.pool("p", [`${IP}/32`]);
+    await world.settle(pauseMs);
+  }
+});
+
+test("constant edits of one Service don't hold up the request of another", async () => {
+  const world = oneAddress("a", "b");
+  world.pool("p", ["10.0.0.1-10.0.0.9"]);
+  await world.lead();
+  world.change("a", ({ spec }) => Object.assign(spec, { loadBalancerIP: "10.0.0.9" }));
+  for (let turn = 0; turn < 5; turn++) {
+    relabel(world, "b");
+    await world.settle(300);
+  }
+  expect(world.ip("a")).toBe("10.0.0.9");
+});
+
+describe("a released address", () => {
+  const toClusterIp = (world: World, name: string): void =>
+    world.change(name, ({ spec }) => Object.assign(spec, { type: "ClusterIP" }));
+
+  test.each<[string, (world: World, name: string) => void]>([
+    ["is deleted", (world, name) => world.drop(name)],
+    ["gets another type", toClusterIp],
+  ])("goes to the next in line at once, past a Service that %s", async (_, leave) => {
+    const world = oneAddress("a", "b", "c");
+    await world.lead();
+    leave(world, "b");
+    await world.settle(5_000);
+    world.drop("a");
+    await world.settle(4);
+    world.service("newcomer");
+    await world.settle(4);
+    expect(world.ip("c")).toBe(IP);
+  });
+
+  test("is free although the answer to its removal got lost", async () => {
+    const world = oneAddress("a");
+    const client = new LateClient(world.client);
+    await world.lead({ client });
+    await world.settle(5_000);
+    client.answersToLose = 1;
+    toClusterIp(world, "a");
+    await world.settle(10_000);
+    expect(world.poolStatus("p").availableIPv4).toBe(1);
+  });
+
+  test("of a deleted Node is assigned without a warning", async () => {
+    const world = oneAddress();
+    const metadata = { name: "node1" };
+    world.client.put(nodes, {
+      metadata,
+      status: { addresses: [{ type: "InternalIP", address: IP }] },
+    });
+    await world.lead();
+    world.client.remove(nodes, metadata);
+    await world.settle();
+    world.service("a");
+    await world.settle();
+    expect(world.events("a")).toHaveLength(1);
+  });
+});
+
+test("a pool's counters follow each Service", async () => {
+  const world = oneAddress();
+  await world.lead();
+  for (const [step, assigned] of [
+    ["service", 1],
+    ["drop", 0],
+  ] as const) {
+    await world.settle(5_000);
+    world[step]("a");
+    await world.settle(5_000);
+    expect(world.poolStatus("p").assignedIPv4).toBe(assigned);
+  }
+});
+
+test("a Service gets its address again after a restore of etcd has undone the write", async () => {
+  const world = oneAddress("a");
+  const backup = world.get("a");
+  // Until the restore, the controller sees versions that are far ahead.
+  const ahead = <T extends KubeObject>(object: T): T => ({
+    ...object,
+    metadata: { ...object.metadata, resourceVersion: "1000" },
+  });
+  const client = new LateClient(world.client);
+  client.patch = async (...args) => ahead(await world.client.patch(...args));
+  client.watch = async function* (type, options) {
+    for await (const event of world.client.watch(type, options)) {
+      yield event.type === "MODIFIED" ? { ...event, object: ahead(event.object) } : event;
+    }
+  };
+  await world.lead({ client });
+
+  world.client.endWatches(new KubeError({ code: 410, reason: "Expired", message: "restored" }));
+  world.change("a", (service) => Object.assign(service, backup));
+  await world.settle(10_000);
+  expect(world.ip("a")).toBe(IP);
+});
+
+test("the time of an assignment counts from the first change, in seconds", async () => {
+  const world = oneAddress();
+  const client = new LateClient(world.client);
+  await world.lead({ client });
+  client.hold("change");
+  world.service("a");
+  await world.settle(2_000);
+  relabel(world, "a");
+  await world.settle(1_000);
+  client.release();
+  await world.settle();
+  expect(await world.metrics.registry.metrics()).toMatch(/^herald_assignment_seconds_sum 3\b/m);
+});

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { clipMessage, type NewCondition, withCondition } from "./conditions.ts";
+
+const VALID: NewCondition = {
+  type: "Valid",
+  status: "True",
+  reason: "Accepted",
+  message: "",
+  observedGeneration: 1,
+};
+
+test.each<[Partial<NewCondition>, string]>([
+  [{ status: "False" }, "now"],
+  [{ reason: "Other" }, "earlier"],
+  [{ message: "Other" }, "earlier"],
+  [{ observedGeneration: 2 }, "earlier"],
+])("a condition shows the change %o, and its last transition is %s", (change, time) => {
+  const before = [{ ...VALID, lastTransitionTime: "earlier" }];
+  expect(withCondition(before, { ...VALID, ...change }, "now")).toEqual([
+    { ...VALID, ...change, lastTransitionTime: time },
+  ]);
+});
+
+test("no message is longer than the API server accepts", () => {
+  expect(clipMessage("x".repeat(100_000)).length).toBeLessThan(32_768);
+});
