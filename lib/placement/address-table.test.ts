@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type AddressRow, AddressTable, type TableChange } from "./address-table.ts";
-import type { Announcement } from "./eligibility.ts";
+import type { Announcement, Candidate } from "./eligibility.ts";
 
 function announcement(
   addresses: string[],
@@ -198,4 +198,72 @@ describe("deltas", () => {
       }),
     );
   });
+});
+
+describe("the election", () => {
+  const sample = { protocol: "TCP", port: 80, clients: ["10.1.0.0", "10.2.0.0"] } as const;
+  const web = { ...announcement(["10.0.0.1"]), sample };
+  const second = (fields: Partial<Candidate>): Partial<Announcement> => ({
+    candidates: [
+      { node: "node1", score: 0 },
+      { node: "node2", score: 0, ...fields },
+    ],
+  });
+
+  test.each<[string, Partial<Announcement>]>([
+    ["a node", second({ node: "node3" })],
+    ["a preference", second({ score: 1 })],
+    ["a last resort", second({ isLastResort: true })],
+    ["a cordon", second({ isCordoned: true })],
+    ["outdated pods", second({ isOutdated: true })],
+    ["an interface", second({ interfaces: ["eth1"] })],
+    ["the protocol", { sample: { ...sample, protocol: "UDP" } }],
+    ["the port", { sample: { ...sample, port: 81 } }],
+    ["a source range", { sample: { ...sample, clients: ["10.1.0.0", "10.3.0.0"] } }],
+    ["MetalLB's node", { metalLbNode: "node1" }],
+  ])("learns of a change of %s, once", (_, change) => {
+    const table = new AddressTable();
+    table.apply([["ns/a", web]]);
+    expect(table.apply([["ns/a", { ...web, ...change }]]).upsert).toMatchObject([change]);
+    expect(table.apply([["ns/a", { ...web, ...change }]]).upsert).toEqual([]);
+  });
+
+  test("moves a shared IP when its oldest Service is created again", () => {
+    const table = new AddressTable();
+    const on = (node: string, seniority: string): TableChange => [
+      `ns/${node}`,
+      { ...announcement(["10.0.0.1"], [node]), seniority },
+    ];
+    table.apply([on("a", "1"), on("b", "2")]);
+    const [row] = table.apply([on("a", "3")]).upsert;
+    expect(row?.candidates.map(({ tier = 0 }) => tier)).toEqual([1, 0]);
+  });
+
+  test("sees a shared IP as new only if all Services are, and as MetalLB's if one is", () => {
+    const table = new AddressTable();
+    table.apply([["ns/a", { ...announcement(["10.0.0.1"]), isReplaceable: true }]]);
+    expect(table.firstRowOf("ns/a")?.isReplaceable).toBe(true);
+    table.apply([["ns/b", { ...web, metalLbNode: "node2" }]]);
+    expect(table.firstRowOf("ns/a")?.isReplaceable).toBeUndefined();
+    expect(table.firstRowOf("ns/a")).toMatchObject({ metalLbNode: "node2", sample });
+  });
+});
+
+test("a Service is announced again after it has had no pods", () => {
+  const table = new AddressTable();
+  const web = announcement(["10.0.0.1"]);
+  table.apply([["ns/a", web]]);
+  table.apply([["ns/a", undefined]]);
+  expect([...table.serviceKeys()]).toEqual([]);
+  expect(table.apply([["ns/a", web]]).upsert).toHaveLength(1);
+});
+
+test("one Local Service draws the IP of several others to its node", () => {
+  const everywhere = announcement(["10.0.0.1"]);
+  const { upsert } = new AddressTable().apply([
+    ["ns/a", everywhere],
+    ["ns/b", everywhere],
+    ["ns/c", announcement(["10.0.0.1"], ["node2"])],
+  ]);
+  expect(upsert[0]?.candidates.map(({ tier = 0 }) => tier)).toEqual([1, 0]);
 });

@@ -12,11 +12,15 @@ function first(a: Partial<Standing>, b: Partial<Standing>, isSticky = true): str
     { ...PLAIN, ...b, node: "b" },
     { ...PLAIN, ...a, node: "a" },
   ];
-  return standings.sort((x, y) => compareStandings(x, y, ranking))[0]?.node;
+  const compare = (x: Standing, y: Standing): number => compareStandings(x, y, ranking);
+  expect(standings.toReversed().sort(compare)).toEqual(standings.toSorted(compare));
+  return standings.sort(compare)[0]?.node;
 }
 
 test.each<[string, Partial<Standing>, Partial<Standing>]>([
   ["a last resort in the VIP's subnet beats a worker outside", {}, { fit: 2, isLastResort: true }],
+  ["a better interface beats a better tier", {}, { fit: 2, tier: 1 }],
+  ["a better tier beats readiness", { tier: 2 }, { tier: 1, isReady: false }],
   ["a better interface beats readiness", {}, { fit: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],
   ["a cordoned worker beats a last resort", { isLastResort: true, score: 1 }, { isCordoned: true }],

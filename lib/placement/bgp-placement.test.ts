@@ -1,0 +1,133 @@
+/** Which nodes announce a Service over BGP, and which of them a router prefers. */
+import { describe, expect, test } from "vitest";
+import { MAX_AS_PATH_PREPEND } from "../config/bgp/bgp-advertisement.ts";
+import { parseBgp } from "../config/bgp/parse-bgp.ts";
+import { parseConfig } from "../config/parse-config.ts";
+import { announcementsOf, routesTo, type ServedService, withBackupRoutes } from "./bgp-routes.ts";
+import { label, node, service } from "./eligibility-fake.ts";
+import { type NodeInfo, type ServiceInfo, servingOf } from "./eligibility.ts";
+import { EXCLUDE_LABEL } from "./exclusion-label.ts";
+import type { Route } from "./route.ts";
+
+const HOST = "10.0.0.17/32";
+const CLUSTER = { localTraffic: false };
+
+/** A Service with the policy Local that shares HOST. Each letter of `pods` is a pod's node. */
+function served(name: string, pods: string, fields: Partial<ServiceInfo> = {}): ServedService {
+  const usual = { localTraffic: true, sharesAddress: true, ingress: ["10.0.0.17"] };
+  return {
+    info: service({ key: name, seniority: name, labels: { name }, ...usual, ...fields }),
+    serving: servingOf(Array.from(pods, (nodeName) => ({ nodeName }))),
+  };
+}
+
+/** By prefix. */
+function routesOf(
+  from: NodeInfo,
+  services: readonly ServedService[],
+  spec: object = {},
+  addresses = ["10.0.0.0/24"],
+): Record<string, Route> {
+  const pools = [{ metadata: { name: "pool" }, spec: { addresses } }];
+  const context = {
+    config: parseConfig({ pools, l2Advertisements: [] }).config,
+    bgp: parseBgp({ pools, advertisements: [{ metadata: { name: "ad" }, spec }] }, [{}]).config,
+    node: from,
+    options: { node: from.name, ignoreExcludeLb: false, loadBalancerClass: undefined },
+  };
+  const all = services.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
+  return Object.fromEntries(routesTo("router", withBackupRoutes(all, services, context)));
+}
+
+test.each<[string, ServedService, Partial<NodeInfo>?]>([
+  ["the Service has another type", served("1", "a", { type: "NodePort" })],
+  ["the Service has another class", served("1", "a", { loadBalancerClass: "other" })],
+  ["the Service has no pods", served("1", "", CLUSTER)],
+  ["the pods of a Local Service are elsewhere", served("1", "b")],
+  ["the address is in no pool", served("1", "a", { ingress: ["10.9.0.1"] })],
+  ["its network is unavailable", served("1", "a"), { networkUnavailable: true }],
+  ["it's excluded", served("1", "a"), { labels: { [EXCLUDE_LABEL]: "true" } }],
+])("a node announces nothing if %s", (_, given, fields) => {
+  expect(routesOf(node("a", fields), [given])).toEqual({});
+});
+
+test.each([
+  ["10.0.0.16-10.0.0.31", "10.0.0.16/28"],
+  ["10.0.0.15-10.0.0.31", "10.0.0.16/28"],
+  ["10.0.0.16-10.0.0.30", HOST],
+  ["10.0.0.17-10.0.0.46", HOST],
+])("with aggregationLength 28, the range %s gives the route %s", (range, prefix) => {
+  const routes = routesOf(node("a"), [served("1", "b", CLUSTER)], { aggregationLength: 28 }, [
+    "10.1.0.0/24",
+    range,
+  ]);
+  expect(Object.keys(routes)).toEqual([prefix]);
+});
+
+test("only the host routes of Local Services have a weight, and the highest one counts", () => {
+  const services = [
+    served("1", "a"),
+    served("2", "aaab"),
+    served("3", "aa"),
+    served("4", "aaaa", CLUSTER),
+  ];
+  expect(routesOf(node("a"), services, { weightByPods: true })[HOST]?.pods).toBe(3);
+  expect(
+    routesOf(node("a"), services, { weightByPods: true, aggregationLength: 24 }),
+  ).toMatchObject({ [HOST]: { pods: 3 }, "10.0.0.0/24": { pods: undefined } });
+});
+
+describe("on a shared IP", () => {
+  const apart = [served("1", "b"), served("2", "a")];
+
+  test.each([0, 200])(
+    "routers prefer the nodes of older Services, with localPref %i",
+    (localPref) => {
+      const services = [
+        served("4", "a"),
+        served("3", "abdfh"),
+        served("1", "abcde"),
+        served("2", "abcfg"),
+      ];
+      const [best, ...backups] = Array.from(
+        "abcdefgh",
+        (name) => routesOf(node(name), services, { localPref })[HOST] ?? expect.unreachable(),
+      );
+      expect(best).toMatchObject({ localPref, asPathPrepend: 0 });
+
+      let better = { localPref: 10, asPathPrepend: MAX_AS_PATH_PREPEND };
+      for (const route of backups) {
+        expect(route.localPref).toBeLessThan(better.localPref);
+        expect(route.asPathPrepend).toBeGreaterThan(better.asPathPrepend);
+        better = route;
+      }
+    },
+  );
+
+  test("a backup route loses against a low localPref, too", () => {
+    expect(routesOf(node("a"), apart, { localPref: 2 })[HOST]?.localPref).toBe(1);
+  });
+
+  test("the aggregate is no backup route, because other Services use it", () => {
+    expect(routesOf(node("a"), apart, { aggregationLength: 24 })["10.0.0.0/24"]).toMatchObject({
+      asPathPrepend: 0,
+    });
+  });
+
+  test("a node is a backup if it has the pods of a Service, but may not announce it", () => {
+    const spec = { serviceSelectors: [label("name", "2")] };
+    expect(
+      routesOf(node("a"), [served("1", "ab"), served("2", "ab")], spec)[HOST]?.asPathPrepend,
+    ).toBeGreaterThan(0);
+  });
+
+  test.each<[string, ServedService]>([
+    ["the policy Cluster", served("1", "b", CLUSTER)],
+    ["another class", served("1", "b", { loadBalancerClass: "other" })],
+    ["another IP", served("1", "b", { ingress: ["10.0.0.18"] })],
+    ["no sharing key", served("1", "b", { sharesAddress: false })],
+    ["no pods", served("1", "")],
+  ])("an older Service with %s makes no node a backup", (_, older) => {
+    expect(routesOf(node("a"), [older, served("2", "a")])[HOST]?.asPathPrepend).toBe(0);
+  });
+});

@@ -1,0 +1,102 @@
+/** What the election learns about a Service and its nodes, also while pools change. */
+import { expect, test } from "vitest";
+import type { Pool } from "../config/config.ts";
+import { parseIpRange } from "../net/ip-address.ts";
+import { advertisement, config, evaluate, label, node, service } from "./eligibility-fake.ts";
+import { type Candidate, Coverage, prefer, withoutPin } from "./eligibility.ts";
+import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
+
+const cordoned = [node("a", { isCordoned: true }), node("b")];
+const controlPlane = (labels: object): typeof cordoned => [
+  node("a", { labels: { [CONTROL_PLANE_LABEL]: "", ...labels } }),
+  node("b"),
+];
+const rollingUpdate = [
+  { nodeName: "a", replicaSet: "old" },
+  { nodeName: "b", replicaSet: "old", ready: false, terminating: true },
+  { nodeName: "b", replicaSet: "new" },
+];
+
+test.each<[string, Parameters<typeof evaluate>[0], Partial<Candidate>]>([
+  [
+    "a cordon counts with connection draining",
+    { nodes: cordoned, options: { connectionDraining: true } },
+    { isCordoned: true },
+  ],
+  ["a cordon moves no VIP without it", { nodes: cordoned }, {}],
+  [
+    "outdated pods count with the policy Local",
+    { endpoints: rollingUpdate, service: service({ localTraffic: true }) },
+    { isOutdated: true },
+  ],
+  ["outdated pods don't count with the policy Cluster", { endpoints: rollingUpdate }, {}],
+  ["a control plane node without the label is like a worker", { nodes: controlPlane({}) }, {}],
+  ["so is one whose label is false", { nodes: controlPlane({ [EXCLUDE_LABEL]: "false" }) }, {}],
+])("%s", (_, given, ofA) => {
+  expect(evaluate({ nodes: [node("a"), node("b")], ...given })).toHaveProperty("candidates", [
+    { node: "a", score: 0, ...ofA },
+    { node: "b", score: 0 },
+  ]);
+});
+
+test("the election learns the age of a Service, and whether its address can be replaced", () => {
+  const facts = { seniority: "2026", isReplaceable: true };
+  expect(evaluate({ service: service(facts) })).toMatchObject(facts);
+});
+
+test("Services with different advertisements get different nodes", () => {
+  const racks = ["a", "b"];
+  const ads = racks.map((name) => advertisement({ name, nodeSelectors: [label("rack", name)] }));
+  const nodes = racks.map((rack) => node(rack, { labels: { rack } }));
+  const options = { node: "a", ignoreExcludeLb: false, loadBalancerClass: undefined };
+  const coverage = new Coverage(config(...ads), nodes, options);
+  expect(ads.map((each) => coverage.candidates([each]))).toMatchObject([
+    [{ node: "a" }],
+    [{ node: "b" }],
+  ]);
+});
+
+test("without its preferred node, a Service has the preferences of its advertisement", () => {
+  const candidates = [{ node: "a", score: 5 }];
+  expect(withoutPin(prefer(candidates, "a"))).toEqual(candidates);
+});
+
+test("one advertisement with serviceSelectors is enough to withdraw a shared IP", () => {
+  const selective = advertisement({ name: "web", serviceSelectors: [label("app", "web")] });
+  const sharer = service({ sharesAddress: true, labels: { app: "web" } });
+  expect(evaluate({ config: config(advertisement(), selective), service: sharer })).toMatchObject({
+    reason: "sharedIPWithServiceSelector",
+  });
+});
+
+const V4 = parseIpRange("10.0.0.0/24");
+const V6 = parseIpRange("fd00::/64");
+
+// The Service got its addresses from "old". The advertisement of "closed" selects other Services.
+test.each<[string, string, Record<string, Partial<Pool>>]>([
+  ["announce", "they are in two pools now", { old: { ranges: [V4] }, new: { ranges: [V6] } }],
+  ["announce", "their pool has an error", { old: { hasError: true } }],
+  ["withdraw", "one is in no pool", { old: { ranges: [V4] } }],
+  [
+    "announce",
+    "an advertised pool overlaps both",
+    { bare: { ranges: [V4, V6] }, new: { declared: [V4, V6] } },
+  ],
+  ["withdraw", "it overlaps only one", { bare: { ranges: [V4, V6] }, new: { declared: [V4] } }],
+  [
+    "withdraw",
+    "their own pool's advertisement leaves them out",
+    { closed: { ranges: [V4, V6] }, new: { declared: [V4, V6] } },
+  ],
+])("nodes %s two addresses if %s", (kind, _, given) => {
+  const usual = { ranges: [], autoAssign: true, avoidBuggyIps: false };
+  const pools = new Map(
+    Object.entries(given).map(([name, pool]) => [name, { name, ...usual, ...pool }]),
+  );
+  const l2Advertisements = [
+    advertisement({ pools: ["old", "new"].filter((name) => pools.has(name)) }),
+    advertisement({ name: "closed", pools: ["closed"], serviceSelectors: [label("a", "b")] }),
+  ];
+  const dual = service({ pool: "old", ingress: ["10.0.0.1", "fd00::1"] });
+  expect(evaluate({ config: { pools, l2Advertisements }, service: dual }).kind).toBe(kind);
+});
