@@ -7,7 +7,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
 .PHONY: help setup build deploy publish image package manifests plugin install-plugin site
-.PHONY: demo demo-image demo-kind recording lab test test-e2e soak coverage bench clean
+.PHONY: demo demo-image demo-kind recording lab test test-e2e soak coverage mutation bench clean
 
 help: ## list these commands
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | \
@@ -90,6 +90,9 @@ soak: ## run the random tests with a new seed, or with HERALD_SEED=N; needs root
 coverage: ## report which product code the unit tests run, also as coverage/index.html; needs root
 	@scripts/setup rights test
 	@$(BIN)/vitest run --project unit --coverage
+
+mutation: ## list the mistakes in DIR=DIRECTORY that its unit tests wouldn't notice
+	@scripts/mutation "$(DIR)"
 
 bench: setup build ## run all benchmarks, and update docs/contributing/benchmarks.md
 	@scripts/setup bench
