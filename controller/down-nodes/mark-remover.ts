@@ -87,8 +87,7 @@ export class MarkRemover {
   constructor(options: MarkRemoverOptions) {
     this.#options = options;
     const { clock, random, log } = options;
-    const backoff = { baseBackoffMs: 100, maxBackoffMs: RECHECK_MS };
-    this.#queue = new WorkQueue({ name: "marks", clock, random, log, ...backoff });
+    this.#queue = new WorkQueue({ name: "marks", clock, random, log, baseBackoffMs: 100 });
     this.#queue.run((node) => this.#reconcile(node), { concurrency: CONCURRENCY });
   }
 

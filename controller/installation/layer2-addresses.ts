@@ -31,7 +31,6 @@ const LAST_APPLIED = "metallb.io/last-applied-spec";
 const KEY = "layer2Addresses";
 /** Changes within this time are handled once. */
 const GATHER_MS = 1_000;
-const BACKOFF = { baseBackoffMs: 1_000, maxBackoffMs: 60_000 };
 
 export interface Layer2AddressesOptions {
   readonly client: KubeClient;
@@ -66,7 +65,7 @@ export class Layer2Addresses {
   constructor(options: Layer2AddressesOptions) {
     const { clock, random, log, addresses } = options;
     this.#options = options;
-    this.#queue = new WorkQueue({ name: KEY, clock, random, log, ...BACKOFF });
+    this.#queue = new WorkQueue({ name: KEY, clock, random, log, baseBackoffMs: 1_000 });
     this.#corrections = new Corrections(clock, 0);
     this.#pool = this.#target(ipAddressPools, { addresses });
     this.#targets = [this.#pool, this.#target(l2Advertisements, { ipAddressPools: [NAME] })];

@@ -4,7 +4,7 @@
  */
 
 import { messageOf } from "../../lib/error-message.ts";
-import { backoffMs } from "../../lib/kube/backoff.ts";
+import { Retries } from "../../lib/kube/backoff.ts";
 import { isNotFound, isUnanswered, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
@@ -39,14 +39,17 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
   const { clock, log, name } = options;
   let logged: string | undefined;
   let data: Secret["data"];
-  const startedAt = clock.now();
+  let foundAt: number | undefined;
+  const retries = new Retries(clock, RETRY_MS);
   for (;;) {
-    let pauseMs = RETRY_MS;
+    let pauseMs: number;
     try {
       const found = await ensureOnce(options, data);
       if (found?.metadata.ownerReferences?.[0]?.kind !== "Deployment") return;
       data = found.data;
-      pauseMs = pollPauseMs({ waitedMs: clock.now() - startedAt, shortestMs: RETRY_MS });
+      retries.succeeded();
+      foundAt ??= clock.now();
+      pauseMs = pollPauseMs({ waitedMs: clock.now() - foundAt, shortestMs: RETRY_MS });
     } catch (error) {
       const reason = messageOf(error);
       // Other parts of the controller report an API server that doesn't answer.
@@ -58,11 +61,9 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
           name,
           error,
         });
-      }
-      if (!isUnanswered(error)) {
         logged = reason;
-        pauseMs = backoffMs({ lastedMs: clock.now() - startedAt, shortestMs: RETRY_MS });
       }
+      pauseMs = retries.failed(error);
     }
     await sleep(clock, pauseMs);
   }

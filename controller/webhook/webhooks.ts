@@ -2,7 +2,7 @@
  * The controller's part of the admission webhooks: their port, their certificate, and its
  * registration with the API server. The active and the standby replica both serve them.
  */
-import { Corrections } from "../../lib/kube/backoff.ts";
+import { Corrections, Retries } from "../../lib/kube/backoff.ts";
 import { isConflict, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { type KubeObject, type ResourceType, secrets } from "../../lib/kube/objects.ts";
@@ -96,21 +96,30 @@ export class Webhooks {
     signal.addEventListener("abort", () => this.#unchanged.abort());
     let problem: string | undefined;
     const corrections = new Corrections(clock, MIN_PAUSE_MS);
+    const retries = new Retries(clock, MIN_PAUSE_MS);
     while (!signal.aborted) {
       const hasChanged = this.#unchanged.signal.aborted;
       const isDue = problem !== undefined || hasChanged || !this.#hasCertificate;
       this.#unchanged = new AbortController();
-      const failure = isDue ? await this.reconcile().then(() => undefined, String) : undefined;
-      // A failure that repeats is logged only once.
-      if (failure !== undefined && failure !== problem) {
-        log.warn("webhooksDelayed", {
-          msg: `Couldn't set up the webhooks: ${failure}. Herald keeps trying`,
-          reason: failure,
-        });
+      try {
+        if (isDue) await this.reconcile();
+      } catch (error) {
+        const reason = String(error);
+        // A failure that repeats is logged only once.
+        if (reason !== problem) {
+          log.warn("webhooksDelayed", {
+            msg: `Couldn't set up the webhooks: ${reason}. Herald keeps trying`,
+            reason,
+          });
+        }
+        problem = reason;
+        await sleep(clock, Math.min(retries.failed(error), MAX_PAUSE_MS), signal);
+        continue;
       }
-      problem = failure;
-      const isTroubled = failure !== undefined || hasChanged;
-      const pauseMs = isTroubled ? corrections.waitMs(WEBHOOK_CONFIGURATION) : MIN_PAUSE_MS;
+      problem = undefined;
+      retries.succeeded();
+
+      const pauseMs = hasChanged ? corrections.waitMs(WEBHOOK_CONFIGURATION) : MIN_PAUSE_MS;
       await sleep(clock, Math.min(pauseMs, MAX_PAUSE_MS), signal);
       corrections.made(WEBHOOK_CONFIGURATION);
       await sleep(clock, POLL_MS - MIN_PAUSE_MS, this.#unchanged.signal);

@@ -6,6 +6,7 @@
  */
 import { dropOldest } from "../drop-oldest.ts";
 import type { Clock } from "../runtime/clock.ts";
+import { isUnanswered, KubeError } from "./client.ts";
 
 /** While somebody may be working on the fault, Herald notices the fix within a minute. */
 const EARLY = { share: 1 / 4, longestMs: 45_000 } as const;
@@ -24,6 +25,53 @@ export function backoffMs(options: {
     Math.min(share * options.lastedMs, longestMs),
   );
   return Math.max(options.shortestMs, ...pauses);
+}
+
+/**
+ * How long requests have failed in one way. Each HTTP status is a fault of its own, so the brief
+ * 403 of a starting API server doesn't inherit the age of the outage before it. Faults that
+ * alternate all grow old.
+ */
+export class FaultAge {
+  /** By HTTP status: when it first came (monotonic milliseconds). */
+  readonly #since = new Map<number | undefined, number>();
+
+  /** Call it after each failure. Returns how long this fault has lasted (milliseconds). */
+  failed(error: unknown, now: number): number {
+    const status = error instanceof KubeError ? error.code : undefined;
+    const since = this.#since.get(status) ?? now;
+    // What an API server said before it went away says nothing about the one that comes back.
+    if (isUnanswered(error)) this.#since.clear();
+    this.#since.set(status, since);
+    return now - since;
+  }
+
+  succeeded(): void {
+    this.#since.clear();
+  }
+}
+
+/** The pauses of a loop that repeats a request until it succeeds. */
+export class Retries {
+  readonly #clock: Clock;
+  readonly #shortestMs: number;
+  readonly #age = new FaultAge();
+
+  constructor(clock: Clock, shortestMs: number) {
+    this.#clock = clock;
+    this.#shortestMs = shortestMs;
+  }
+
+  /** Returns the pause after this failure (milliseconds). It's short while nobody answers. */
+  failed(error: unknown): number {
+    const shortestMs = this.#shortestMs;
+    const lastedMs = this.#age.failed(error, this.#clock.now());
+    return isUnanswered(error) ? shortestMs : backoffMs({ lastedMs, shortestMs });
+  }
+
+  succeeded(): void {
+    this.#age.succeeded();
+  }
 }
 
 interface Dispute {

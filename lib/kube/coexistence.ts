@@ -5,8 +5,8 @@
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
-import { backoffMs } from "./backoff.ts";
-import { isUnanswered, type KubeClient } from "./client.ts";
+import { Retries } from "./backoff.ts";
+import type { KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
 import { isMetalLb, metalLbSelectors } from "./metallb-pods.ts";
 import { type Pod, pods } from "./objects.ts";
@@ -55,25 +55,25 @@ export interface CoexistenceOptions {
 /** Resolves once MetalLB's controller isn't running. */
 export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise<void> {
   const { client, clock, log, namespace } = options;
-  let isReported = false;
+  let foundAt: number | undefined;
   let isWarned = false;
-  const startedAt = clock.now();
+  const retries = new Retries(clock, POLL_INTERVAL_MS);
   for (;;) {
-    let pauseMs = POLL_INTERVAL_MS;
+    let pauseMs: number;
     try {
       const found = await findMetalLb(client, namespace);
       if (found === undefined) return;
-      if (!isReported) await reportWaiting(options, found);
-      isReported = true;
-      pauseMs = pollPauseMs({ waitedMs: clock.now() - startedAt, shortestMs: POLL_INTERVAL_MS });
+      if (foundAt === undefined) await reportWaiting(options, found);
+      foundAt ??= clock.now();
+      retries.succeeded();
+      pauseMs = pollPauseMs({ waitedMs: clock.now() - foundAt, shortestMs: POLL_INTERVAL_MS });
     } catch (error) {
       log[isWarned ? "debug" : "warn"]("metalLbUnknown", {
         msg: "Couldn't check whether MetalLB's controller is running; trying again",
         error,
       });
       isWarned = true;
-      const lastedMs = isUnanswered(error) ? 0 : clock.now() - startedAt;
-      pauseMs = backoffMs({ lastedMs, shortestMs: POLL_INTERVAL_MS });
+      pauseMs = retries.failed(error);
     }
     await sleep(clock, pauseMs);
   }

@@ -6,15 +6,8 @@ import { dropOldest } from "../drop-oldest.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { backoffMs } from "./backoff.ts";
-import {
-  isConflict,
-  isNotFound,
-  isOutage,
-  isThrottled,
-  isUnanswered,
-  type KubeClient,
-} from "./client.ts";
+import { Retries } from "./backoff.ts";
+import { isConflict, isNotFound, isOutage, isThrottled, type KubeClient } from "./client.ts";
 import {
   apiVersionOf,
   type CoreEvent,
@@ -77,8 +70,6 @@ export class EventRecorder {
   /** By object and reason: when its token bucket is full again. The oldest entry is first. */
   readonly #fullAt = new Map<string, number>();
   #writing: Promise<void> | undefined;
-  /** Since when the API server has answered each write with a server error, or with 429. */
-  #failingSince: number | undefined;
   #warnAt = 0;
 
   constructor(options: EventRecorderOptions) {
@@ -167,38 +158,41 @@ export class EventRecorder {
   async #writeAll(): Promise<void> {
     // Repeats within one turn of the event loop result in one write.
     await Promise.resolve();
+    const { clock } = this.#options;
+    const retries = new Retries(clock, RETRY_MS);
     for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
-      if (await this.#write(entry, event)) {
-        this.#failingSince = undefined;
-        continue;
+      try {
+        await this.#write(entry, event);
+        retries.succeeded();
+      } catch (error) {
+        // A failed event goes to the end of the queue, so that an event that always fails doesn't
+        // hold up the others.
+        if (!this.#queue.has(entry)) this.#queue.set(entry, event);
+        await sleep(clock, retries.failed(error));
       }
-      // A failed event goes to the end of the queue, so that an event that always fails doesn't
-      // hold up the others.
-      if (!this.#queue.has(entry)) this.#queue.set(entry, event);
-      const { clock } = this.#options;
-      const lastedMs = clock.now() - (this.#failingSince ?? clock.now());
-      await sleep(clock, backoffMs({ lastedMs, shortestMs: RETRY_MS }));
     }
     this.#writing = undefined;
   }
 
-  /** Writes one event, or drops it if the API server rejects it. False: retry later. */
-  async #write(entry: Entry, event: CoreEvent): Promise<boolean> {
+  /**
+   * Writes one event, or drops it if the API server rejects it.
+   *
+   * @throws KubeError if a later attempt can succeed
+   */
+  async #write(entry: Entry, event: CoreEvent): Promise<void> {
     const { client, clock, log } = this.#options;
     const { metadata, count, lastTimestamp } = event;
     try {
       if (entry.isCreated) await client.patch(events, metadata, { count, lastTimestamp });
       else await client.create(events, event);
       entry.isCreated = true;
-      return true;
     } catch (error) {
-      this.#failingSince = isUnanswered(error) ? undefined : (this.#failingSince ?? clock.now());
-      if (isOutage(error) || isThrottled(error)) return false;
+      if (isOutage(error) || isThrottled(error)) throw error;
       // An earlier attempt created the event, and its response was lost.
       if (isConflict(error)) {
         entry.isCreated = true;
-        return true;
+        return;
       }
       // The API server deletes events after an hour; then a repeat creates the event again.
       if (isNotFound(error) && entry.isCreated) {
@@ -213,7 +207,6 @@ export class EventRecorder {
         object: event.involvedObject.name,
         error,
       });
-      return true;
     }
   }
 }

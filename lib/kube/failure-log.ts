@@ -44,7 +44,7 @@ export class FailureLog {
     return this.#keys.size;
   }
 
-  /** @param lastedMs for how long each attempt for the key has failed */
+  /** @param lastedMs for how long the key has failed in this way */
   failed(key: string, error: unknown, lastedMs: number): void {
     const fields = { queue: this.queue, key, reason: error };
     this.#log.debug("workRetried", { msg: "An update failed; trying again", ...fields });

@@ -8,6 +8,7 @@
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
+import { FaultAge } from "./backoff.ts";
 import {
   deservesQuickRetry,
   isExpired,
@@ -92,6 +93,7 @@ export class Informer<T extends KubeObject> {
   #failures = 0;
   /** When the present series of failures began. */
   #failingSince = 0;
+  readonly #faultAge = new FaultAge();
   /**
    * When the API server was last known to be down. At first, this is the time of the informer's
    * creation, because an outage may have just ended.
@@ -207,7 +209,10 @@ export class Informer<T extends KubeObject> {
       const hasLasted = openedAt !== undefined && clock.now() - openedAt >= SHORT_WATCH_MS;
       // A watch that delivers an event works, even if it is short.
       const worked = hasDelivered || hasLasted;
-      if (worked) this.#failures = 0;
+      if (worked) {
+        this.#failures = 0;
+        this.#faultAge.succeeded();
+      }
       const hasEndedNormally = failure === undefined || reasonOf(failure) === "Replaced";
       if (worked && hasEndedNormally) continue;
       if (this.#failures === 0) this.#failingSince = clock.now();
@@ -322,7 +327,7 @@ export class Informer<T extends KubeObject> {
     if (this.#failures > 0) this.#stopFollowing();
     const { clock, random, log, type } = this.#options;
     const longestMs = Math.max(OUTAGE_RETRY_MS, BACKOFF_SHARE * (clock.now() - this.#outageAt));
-    const waitedMs = clock.now() - this.#failingSince;
+    const waitedMs = this.#faultAge.failed(error, clock.now());
     const limitMs = pollPauseMs({ waitedMs, shortestMs: MAX_BACKOFF_MS });
     const backoffMs = Math.min(limitMs, longestMs, BASE_BACKOFF_MS * 2 ** this.#failures);
     const jitteredMs = backoffMs / 2 + (backoffMs / 2) * random.next();

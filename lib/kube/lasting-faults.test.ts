@@ -4,7 +4,7 @@ import { FakeClock } from "../runtime/clock-fake.ts";
 import { createLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
 import { createSharedMetrics } from "../server/metrics.ts";
-import { Corrections } from "./backoff.ts";
+import { Corrections, Retries } from "./backoff.ts";
 import { KubeError } from "./client.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -48,6 +48,12 @@ class Failing {
     this.#queue.add(key);
   }
 
+  /** From now on, all keys fail with this error. */
+  async failWith(error: Error, ms: number): Promise<void> {
+    for (const key of this.errors.keys()) this.errors.set(key, error);
+    await this.clock.advance(ms);
+  }
+
   async attemptsIn(ms: number): Promise<number> {
     const before = this.attempts;
     await this.clock.advance(ms);
@@ -76,6 +82,44 @@ test.each([
   queue.errors.clear();
   await queue.clock.advance(fault.withinMs);
   expect(queue.done).toHaveLength(100);
+});
+
+test.each([
+  { minutes: 0.3, keys: 1, atStart: REFUSED },
+  { minutes: 3, keys: 100, atStart: REFUSED },
+  { minutes: 60, keys: 1, atStart: REFUSED },
+  { minutes: 60, keys: 1, atStart: NO_WEBHOOK },
+])(
+  "writes resume after $minutes minutes without a server, and a brief $atStart.code",
+  async (row) => {
+    const queue = new Failing(UNREACHABLE, row.keys);
+    await queue.clock.advance(row.minutes * MINUTE_MS);
+    await queue.failWith(row.atStart, 3_000);
+    queue.errors.clear();
+    await queue.clock.advance(2_000);
+    expect([queue.done.length, queue.lines]).toEqual([row.keys, []]);
+  },
+);
+
+test("errors that alternate still back off", async () => {
+  const queue = new Failing(REFUSED);
+  for (let round = 0; round < 1_000; round++) {
+    await queue.failWith(round % 2 === 0 ? CONFLICT : REFUSED, 1_700);
+  }
+  expect(queue.attempts).toBeLessThan(100);
+});
+
+test("a loop's pause grows with one fault, and is short again for the next", async () => {
+  const clock = new FakeClock();
+  const retries = new Retries(clock, 1_000);
+  const seconds = [];
+  for (const error of [REFUSED, REFUSED, NO_WEBHOOK, UNREACHABLE, UNREACHABLE, REFUSED]) {
+    seconds.push(retries.failed(error) / 1_000);
+    await clock.advance(DAY_MS);
+  }
+  expect(seconds).toEqual([1, 900, 1, 1, 1, 1]);
+  retries.succeeded();
+  expect(retries.failed(REFUSED)).toBe(1_000);
 });
 
 test("keys that always fail don't hold up one whose fault ends", async () => {

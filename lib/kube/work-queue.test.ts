@@ -94,7 +94,7 @@ describe("WorkQueue", () => {
     expect(times).toHaveLength(12);
     const waits = times.slice(1).map((time, index) => time - (times[index] ?? 0));
     for (const [index, wait] of waits.entries()) {
-      const full = 5 * 2 ** index;
+      const full = Math.min(5 * 2 ** index, 2_000);
       expect(wait).toBeGreaterThanOrEqual(full / 2);
       expect(wait).toBeLessThanOrEqual(full);
     }

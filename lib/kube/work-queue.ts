@@ -10,7 +10,7 @@
 import type { Clock, Timer } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { backoffMs } from "./backoff.ts";
+import { backoffMs, FaultAge } from "./backoff.ts";
 import {
   deservesQuickRetry,
   isOutage,
@@ -28,6 +28,8 @@ import { FailureLog } from "./failure-log.ts";
 const START_MS = 10_000;
 /** A key that has failed for this long is stalled, and has no retries of its own (milliseconds). */
 const LASTING_MS = 20_000;
+/** A key's own pauses double up to this length, and then follow `backoffMs` (milliseconds). */
+const DOUBLING_MS = 2_000;
 
 /** The result of a worker. "retry" backs off exponentially, and "retryAfter" waits for `ms`. */
 export type WorkResult = "done" | "retry" | { readonly kind: "retryAfter"; readonly ms: number };
@@ -38,9 +40,8 @@ export interface WorkQueueOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** The first and the longest backoff after "retry". 5 ms and 30 s by default. */
+  /** The first backoff after "retry". 5 ms by default. */
   readonly baseBackoffMs?: number;
-  readonly maxBackoffMs?: number;
   /** Called with each result. `error` is what the worker threw, which counts as "retry". */
   readonly onResult?: (key: string, result: WorkResult, error?: unknown) => void;
 }
@@ -51,6 +52,9 @@ interface Failure {
   readonly since: number;
   readonly lastAt: number;
   readonly error: unknown;
+  /** When the fault behind `error` began, according to `age`. */
+  readonly faultSince: number;
+  readonly age: FaultAge;
 }
 
 /** A key that is added several times before a worker takes it is processed once. */
@@ -175,14 +179,18 @@ export class WorkQueue {
    * jitter, and it respects Retry-After.
    */
   #failed(key: string, error: unknown): number | undefined {
-    const { clock, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
+    const { clock, baseBackoffMs = 5, random } = this.#options;
     const now = clock.now();
-    const { count = 0, since = now } = this.#failures.get(key) ?? {};
-    const failure = { count: count + 1, since, lastAt: now, error };
+    const { count = 0, since = now, age = new FaultAge() } = this.#failures.get(key) ?? {};
+    const lastedMs = age.failed(error, now);
+    const faultSince = now - lastedMs;
+    const failure = { count: count + 1, since, lastAt: now, error, faultSince, age };
     this.#failures.set(key, failure);
-    this.#failureLog.failed(key, error, now - since);
+    this.#failureLog.failed(key, error, lastedMs);
     if (isLasting(failure)) return undefined;
-    const fullMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(count, 30));
+
+    const longestMs = backoffMs({ lastedMs, shortestMs: DOUBLING_MS });
+    const fullMs = Math.min(longestMs, baseBackoffMs * 2 ** Math.min(count, 30));
     return Math.max(fullMs / 2 + (fullMs / 2) * random.next(), retryAfterMs(error));
   }
 
@@ -240,7 +248,8 @@ function isLasting({ since, lastAt }: Failure): boolean {
 
 /** How long a stalled key should wait (milliseconds). */
 function pauseMsOf(failure: Failure, now: number): number {
-  const lastedMs = now - failure.since;
+  const lastedMs = now - failure.faultSince;
   if (!isLasting(failure) || deservesQuickRetry(failure.error, lastedMs)) return OUTAGE_RETRY_MS;
-  return backoffMs({ lastedMs, shortestMs: retryAfterMs(failure.error) });
+  const shortestMs = Math.max(OUTAGE_RETRY_MS, retryAfterMs(failure.error));
+  return backoffMs({ lastedMs, shortestMs });
 }

@@ -3,8 +3,8 @@
  * `components.ts` creates the components that run. While the API server is down, the packet thread
  * keeps announcing.
  */
-import { backoffMs } from "../../lib/kube/backoff.ts";
-import { isOutage, isUnanswered } from "../../lib/kube/client.ts";
+import { Retries } from "../../lib/kube/backoff.ts";
+import { isOutage } from "../../lib/kube/client.ts";
 import { type OwnerReference, pods } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { STOP_STEPS_MS } from "../both-threads/stop-times.ts";
@@ -193,7 +193,7 @@ export class Speaker {
   async #findOwner(name: string): Promise<void> {
     const { client, clock, log, namespace } = this.#options;
     let refusals = 0;
-    const startedAt = clock.now();
+    const retries = new Retries(clock, POD_RETRY_MS);
     while (refusals < POD_ATTEMPTS && !this.#abort.signal.aborted) {
       try {
         const { metadata } = await client.get(pods, { namespace, name });
@@ -212,8 +212,7 @@ export class Speaker {
       } catch (error) {
         if (!isOutage(error)) refusals += 1;
         if (refusals < POD_ATTEMPTS) {
-          const lastedMs = isUnanswered(error) ? 0 : clock.now() - startedAt;
-          await sleep(clock, backoffMs({ lastedMs, shortestMs: POD_RETRY_MS }), this.#abort.signal);
+          await sleep(clock, retries.failed(error), this.#abort.signal);
           continue;
         }
         log.warn("ownPodNotFound", {

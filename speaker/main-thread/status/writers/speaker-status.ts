@@ -47,7 +47,6 @@ export class SpeakerStatusWriter {
       random,
       log,
       baseBackoffMs: 50,
-      maxBackoffMs: 5_000,
     });
   }
 

@@ -57,8 +57,6 @@ const METALLB_STAYS_MS = 60_000;
  * controller needs the API server.
  */
 const CONCURRENCY = 2;
-/** First and longest wait before a failed write is repeated (milliseconds). */
-const BACKOFF = { baseBackoffMs: 100, maxBackoffMs: 10_000 } as const;
 
 export class StatusObjects {
   readonly #options: StatusObjectsOptions;
@@ -78,7 +76,7 @@ export class StatusObjects {
     this.#type = type;
     const { client, clock, random, log, namespace, node, onResult } = options;
     const common = { clock, random, log };
-    this.#queue = new WorkQueue({ ...common, name: type.plural, onResult, ...BACKOFF });
+    this.#queue = new WorkQueue({ ...common, name: type.plural, onResult, baseBackoffMs: 100 });
     this.#corrections = new Corrections(clock, GATHER_MS);
     this.#found = new Informer({
       ...common,
