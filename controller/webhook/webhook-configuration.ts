@@ -21,3 +21,8 @@ export const validatingWebhookConfigurations: ResourceType<ValidatingWebhookConf
   kind: "ValidatingWebhookConfiguration",
   namespaced: false,
 };
+
+/** Whether the API server refuses a change if one of the webhooks doesn't answer in time. */
+export function failsClosed({ webhooks = [] }: ValidatingWebhookConfiguration): boolean {
+  return webhooks.some(({ failurePolicy }) => failurePolicy === "Fail");
+}

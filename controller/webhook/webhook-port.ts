@@ -76,6 +76,7 @@ export class WebhookPort {
   #settings: WebhookSettings;
   #state: State = { kind: "stopped" };
   #startsQuickly = true;
+  #keepsRunning = false;
   /** Stops an idle process, or restarts one that has failed. */
   #timer: Timer | undefined;
 
@@ -112,6 +113,12 @@ export class WebhookPort {
   setCertificate(certificate: IssuedCertificate): void {
     this.#settings = { ...this.#settings, certificate };
     this.#send({ kind: "certificate", certificate });
+  }
+
+  /** With true, an idle process runs too, because a start on a busy node can take many seconds. */
+  keepRunning(keepsRunning: boolean): void {
+    this.#keepsRunning = keepsRunning;
+    if (keepsRunning && this.#state.kind === "stopped") this.#start();
   }
 
   close(): void {
@@ -187,7 +194,10 @@ export class WebhookPort {
     // In the state "passing", the process didn't know yet of its next connection.
     if (this.#state.kind !== "ready" || !this.#startsQuickly) return;
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.after(IDLE_MS, () => this.#stop());
+    this.#timer = this.#options.clock.after(IDLE_MS, () => {
+      if (this.#keepsRunning) this.#onIdle();
+      else this.#stop();
+    });
   }
 
   #stop(): void {

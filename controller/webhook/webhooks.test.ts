@@ -1,15 +1,19 @@
+import { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { secrets } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { type Logger, silentLogger } from "../../lib/runtime/log.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
+import { WEBHOOK_CONFIGURATION } from "./registration.ts";
+import { validatingWebhookConfigurations } from "./webhook-configuration.ts";
+import { IDLE_MS } from "./webhook-port.ts";
 import { Webhooks, type WebhooksOptions } from "./webhooks.ts";
 
 const host = "127.0.0.1";
@@ -60,6 +64,36 @@ test("sends no request while nothing changes, and restores a deleted Secret", as
   client.remove(secrets, name);
   await clock.advance(2_000);
   expect(client.peek(secrets, name)).toBeDefined();
+});
+
+test("the idle process runs for as long as the failurePolicy is Fail", async () => {
+  const client = new FakeKubeClient();
+  const setPolicy = (failurePolicy: string): unknown =>
+    client.put(validatingWebhookConfigurations, {
+      metadata: { name: WEBHOOK_CONFIGURATION },
+      webhooks: [{ name: "pools", clientConfig: {}, failurePolicy }],
+    });
+  const pids: number[] = [];
+  const debug: Logger["debug"] = (event, fields) => {
+    if (event === "webhookProcessStarted") pids.push(Number(fields?.["pid"]));
+  };
+  const kill = vi.spyOn(ChildProcess.prototype, "kill");
+  onTestFinished(() => kill.mockRestore());
+  const isStoppedWhenIdle = async (): Promise<boolean> => {
+    await clock.advance(IDLE_MS);
+    return kill.mock.contexts.some((child) => (child as ChildProcess).pid === pids[0]);
+  };
+
+  setPolicy("Fail");
+  const { webhooks } = start({ client, log: { ...silentLogger, debug } });
+  await expect.poll(() => webhooks.port).toBeDefined();
+  for (let round = 0; round < 10; round++) expect(await isStoppedWhenIdle()).toBe(false);
+
+  setPolicy("Ignore");
+  await expect.poll(isStoppedWhenIdle).toBe(true);
+
+  setPolicy("Fail");
+  await expect.poll(() => pids).toHaveLength(2);
 });
 
 test("backs off while another program keeps deleting the Secret", async () => {

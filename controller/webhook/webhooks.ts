@@ -21,7 +21,7 @@ import {
   registerConversion,
 } from "./conversion.ts";
 import { register, WEBHOOK_CONFIGURATION } from "./registration.ts";
-import { validatingWebhookConfigurations } from "./webhook-configuration.ts";
+import { failsClosed, validatingWebhookConfigurations } from "./webhook-configuration.ts";
 import { WebhookPort } from "./webhook-port.ts";
 
 /**
@@ -75,9 +75,13 @@ export class Webhooks {
   #certificate: IssuedCertificate | undefined;
   /** Aborted when a watch reports a change. */
   #unchanged = new AbortController();
+  /** Whether the API server refuses a change if the webhooks are late. */
+  #failsClosed: boolean;
 
   constructor(options: WebhooksOptions) {
     this.#options = options;
+    // With another program's certificate, Herald doesn't read the policy, and assumes the worst.
+    this.#failsClosed = options.certificateFolder !== undefined;
   }
 
   /** The port. Undefined until the webhooks can answer. */
@@ -138,21 +142,36 @@ export class Webhooks {
   #createInformers(): Informer<KubeObject>[] {
     const { client, clock, log, namespace, secretName, hasConversion } = this.#options;
     if (this.#options.certificateFolder !== undefined) return [];
-    const follow = (type: ResourceType<KubeObject>, name: string): Informer<KubeObject> =>
+    const follow = (
+      type: ResourceType<KubeObject>,
+      name: string,
+      transform = withoutContent,
+    ): Informer<KubeObject> =>
       new Informer({
         client,
         clock,
         random,
         log,
         type,
-        namespace,
+        ...(type.namespaced && { namespace }),
         fieldSelector: `metadata.name=${name}`,
-        transform: ({ metadata }) => ({ metadata: identityOf(metadata) }),
+        transform,
         onChange: () => this.#unchanged.abort(),
       });
+    const configuration = follow(
+      validatingWebhookConfigurations,
+      WEBHOOK_CONFIGURATION,
+      (all) => all,
+    );
+    configuration.listen({
+      onChange: () => {
+        this.#failsClosed = configuration.list().some(failsClosed);
+        this.#server?.keepRunning(this.#failsClosed);
+      },
+    });
     return [
       follow(secrets, secretName),
-      follow(validatingWebhookConfigurations, WEBHOOK_CONFIGURATION),
+      configuration,
       ...(hasConversion === true ? [follow(customResourceDefinitions, BGP_PEER_DEFINITION)] : []),
     ];
   }
@@ -213,6 +232,11 @@ export class Webhooks {
     const { clock, log, host, port = WEBHOOK_PORT, namespace, tls, logLevel } = this.#options;
     const settings = { namespace, tls, logLevel, certificate };
     this.#server = await WebhookPort.open({ clock, log, host, port, settings });
+    this.#server.keepRunning(this.#failsClosed);
     log.info("webhooksServed", { msg: "Ready to validate resources", port: this.#server.port });
   }
+}
+
+function withoutContent({ metadata }: KubeObject): KubeObject {
+  return { metadata: identityOf(metadata) };
 }
