@@ -147,7 +147,9 @@ export function compareRights({
   const users = new Set(rights.map(({ user }) => user));
   const needs = requests.filter(({ user }) => users.has(user)).flatMap(needsOf);
   const missing = needs.filter(
-    (need) => need.code === HTTP_FORBIDDEN || !rights.some((right) => allows(right, need)),
+    (need) =>
+      need.code === HTTP_FORBIDDEN ||
+      !(isPublic(need) || rights.some((right) => allows(right, need))),
   );
   const met = needs.filter(({ code }) => code !== HTTP_FORBIDDEN);
   const unused = new Set(
@@ -184,6 +186,11 @@ function needsOf({ subresource, resource, ...request }: AuditedRequest): Need[] 
   const alsoCreated =
     request.verb === "patch" && request.code === HTTP_CREATED && subresource === undefined;
   return alsoCreated ? [need, { ...need, verb: "create" }] : [need];
+}
+
+/** Kubernetes' roles system:public-info-viewer and system:basic-user allow these to everybody. */
+function isPublic({ url, resource }: Need): boolean {
+  return url === "/readyz" || resource === "selfsubjectaccessreviews";
 }
 
 function allows(right: Right, need: Need): boolean {

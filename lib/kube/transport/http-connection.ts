@@ -6,7 +6,8 @@ import http from "node:http";
 import type { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { messageOf } from "../../error-message.ts";
 import type { Clock } from "../../runtime/clock.ts";
-import { isUnauthorized, KubeError } from "../client.ts";
+import type { Logger } from "../../runtime/log.ts";
+import { isOutage, isUnauthorized, KubeError } from "../client.ts";
 import {
   type ChannelRequest,
   type ChannelResponse,
@@ -53,6 +54,8 @@ export interface HttpConnectionOptions {
   /** e.g. "herald-controller/0.1.0". */
   readonly userAgent: string;
   readonly clock: Clock;
+  /** Gets the messages about an API server that isn't ready. */
+  readonly log?: Logger;
   /** Time between two pings while a request or watch is open; 5,000 by default. */
   readonly pingIntervalMs?: number;
 }
@@ -113,6 +116,7 @@ export class HttpConnection {
     try {
       return await this.#exchange(request, read);
     } catch (error) {
+      if (isOutage(error)) for (const link of this.#links) link.usable?.readiness.doubt();
       // After a 401, reload the credentials: the token may have been rotated.
       if (!isUnauthorized(error)) throw error;
       this.#reloadAt = undefined;
@@ -177,8 +181,14 @@ export class HttpConnection {
   #link(index: number): Link {
     const target = this.#loaded?.target;
     if (this.#isClosed || target === undefined) throw new Error("the client is closed");
-    const { clock, pingIntervalMs = 5_000 } = this.#options;
-    this.#links[index] ??= new Link({ clock, pingIntervalMs, dial: (how) => dial(target, how) });
+    const { clock, log, pingIntervalMs = 5_000 } = this.#options;
+    this.#links[index] ??= new Link({
+      clock,
+      log,
+      pingIntervalMs,
+      headers: () => this.#headers,
+      dial: (how) => dial(target, how),
+    });
     return this.#links[index];
   }
 

@@ -46,6 +46,7 @@ const POLL = { timeout: 20_000 };
 
 interface Http2Fixture {
   readonly url: URL;
+  readonly clock: FakeClock;
   readonly client: HttpClient;
   readonly sessions: ServerHttp2Session[];
   readonly requests: string[];
@@ -85,12 +86,13 @@ async function connect(
     },
     { name: "u", token: "secret" },
   );
-  const client = createKubeClient({ kubeConfig, userAgent: "test", clock: new FakeClock() });
+  const clock = new FakeClock();
+  const client = createKubeClient({ kubeConfig, userAgent: "test", clock });
   onTestFinished(() => {
     client.close();
     server.close();
   });
-  return { url, client, sessions, requests };
+  return { url, clock, client, sessions, requests };
 }
 
 function answer(stream: ServerHttp2Stream): void {
@@ -109,6 +111,22 @@ async function watch(client: HttpClient): Promise<{ ended: Promise<unknown> }> {
   await opened.promise;
   return { ended };
 }
+
+test("after a server error, watches move to an API server that is ready", async () => {
+  const { client, clock, sessions, requests } = await connect({
+    onRequest(stream) {
+      stream.respond({ ":status": stream.session === sessions[0] ? 500 : 200 });
+      stream.end("{}");
+    },
+  });
+  const { ended } = await watch(client);
+  await clock.advance(3_000);
+  await expect(client.get(nodes, name)).rejects.toMatchObject({ code: 500 });
+  await client.probe(1_000);
+  expect(await ended).toMatchObject({ reason: "Replaced" });
+  expect(requests.slice(2)).toEqual(["GET /readyz", "GET /readyz"]);
+  await client.get(nodes, name);
+});
 
 test("watches, requests, and forks share one connection, and a probe is no request", async () => {
   const { client, sessions, requests } = await connect();

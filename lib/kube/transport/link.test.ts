@@ -1,12 +1,15 @@
+import { once } from "node:events";
 import { expect, test } from "vitest";
 import { FakeClock } from "../../runtime/clock-fake.ts";
-import type { Channel, ChannelListener, ChannelResponse } from "./channel.ts";
+import type { Channel, ChannelListener, ChannelRequest, ChannelResponse } from "./channel.ts";
 import type { DialOptions } from "./dial.ts";
 import { type Connection, Link } from "./link.ts";
 
 /** A dead server completes no TCP handshake. A stalled one does, because its kernel runs. */
 class Server {
   state: "up" | "stalled" | "dead" = "up";
+  readyz: number | "hangs" = 200;
+  requests = 0;
   handshakes = 0;
   readonly #backlog: (() => void)[] = [];
 
@@ -33,8 +36,10 @@ class FakeChannel implements Channel {
     this.server = server;
   }
 
-  send(): Promise<ChannelResponse> {
-    throw new Error("not used");
+  async send({ signal }: ChannelRequest): Promise<ChannelResponse> {
+    this.server.requests += 1;
+    if (this.server.readyz === "hangs") throw await once(signal ?? expect.unreachable(), "abort");
+    return { code: this.server.readyz, body: { resume() {} } } as ChannelResponse;
   }
 
   async ping(): Promise<void> {
@@ -51,6 +56,7 @@ class FakeChannel implements Channel {
 interface LinkFixture {
   readonly clock: FakeClock;
   readonly link: Link;
+  readonly channels: readonly FakeChannel[];
   readonly count: { dials: number };
   /** The first connection, and its channel. */
   readonly first: Connection;
@@ -73,10 +79,10 @@ async function connect(...servers: [Server, ...Server[]]): Promise<LinkFixture> 
     channels.push(channel);
     return channel;
   };
-  const link = new Link({ clock, dial, pingIntervalMs: 400 });
+  const link = new Link({ clock, dial, pingIntervalMs: 400, headers: () => ({}) });
   await link.untilAlive(new AbortController().signal);
   const first = link.usable ?? expect.unreachable();
-  return { clock, link, count, first, channel: channels[0] ?? expect.unreachable() };
+  return { clock, link, channels, count, first, channel: channels[0] ?? expect.unreachable() };
 }
 
 test("pings only while responses are pending, and leaves no timer otherwise", async () => {
@@ -166,7 +172,7 @@ test.each([
     if (error !== undefined) throw error;
     return new FakeChannel(new Server());
   };
-  const link = new Link({ clock, dial, pingIntervalMs: 400 });
+  const link = new Link({ clock, dial, pingIntervalMs: 400, headers: () => ({}) });
   const failures = new Set<unknown>();
   const requestFor = async (ms: number): Promise<void> => {
     for (let passed = 0; passed <= ms; passed += 100) {
@@ -182,4 +188,55 @@ test.each([
   error = undefined;
   await requestFor(recoversMs);
   expect(link.usable).toBeDefined();
+});
+
+test.each([500, 401, "hangs"] as const)(
+  "leaves a server within a minute: /readyz %s",
+  async (readyz) => {
+    const [sick, healthy] = [new Server(), new Server()];
+    const { clock, link, first } = await connect(sick, healthy);
+    sick.readyz = readyz;
+    await clock.advance(51_000);
+    expect(link.usable?.channel).toMatchObject({ server: healthy, isClosed: false });
+    expect(first).toMatchObject({ end: "Replaced", channel: { isClosed: true } });
+  },
+);
+
+test.each([200, 403, 404, 429])("stays, and asks every 45 s: /readyz %s", async (readyz) => {
+  const server = Object.assign(new Server(), { readyz });
+  const { clock, count } = await connect(server, new Server());
+  await clock.advance(200_000);
+  expect([server.requests, count.dials]).toEqual([4, 1]);
+});
+
+test("keeps the watches of the only server while it isn't ready, and backs off", async () => {
+  const server = Object.assign(new Server(), { readyz: 500 });
+  const { clock, link, first, count, channels } = await connect(server);
+  for (let second = 0; second < 600; second++) {
+    first.readiness.doubt();
+    await clock.advance(1_000);
+  }
+  expect(count.dials).toBeLessThan(30);
+  expect(channels.filter(({ isClosed }) => !isClosed)).toEqual([first.channel]);
+
+  server.readyz = 200;
+  await clock.advance(46_000);
+  expect(link.usable).toBe(first);
+
+  // The next fault starts with short pauses again.
+  server.readyz = 500;
+  count.dials = 0;
+  first.readiness.doubt();
+  await clock.advance(10_000);
+  expect(count.dials).toBeGreaterThanOrEqual(3);
+});
+
+test("a link that is closed during a check dials no more", async () => {
+  const server = new Server();
+  const { clock, link, count } = await connect(server, new Server());
+  server.readyz = "hangs";
+  await clock.advance(46_000);
+  link.close(new Error("closed"));
+  await clock.advance(0);
+  expect([count.dials, clock.timers]).toEqual([1, 0]);
 });

@@ -4,13 +4,15 @@
  * While responses are pending, pings show that the channel is alive. When a ping is late, the link
  * dials a second channel, and keeps whichever answers first. A slow server answers the ping before
  * it completes a handshake, so its watches stay open. If the server is dead, the dial can reach
- * another API server behind the same address.
+ * another API server behind the same address. The link also leaves a server that answers, but
+ * isn't ready: see `readiness-check.ts`.
  */
-import type { Clock, Timer } from "../../runtime/clock.ts";
+import type { Timer } from "../../runtime/clock.ts";
 import { RELIST_AFTER_MS } from "../client.ts";
 import type { Channel } from "./channel.ts";
 import type { DialOptions } from "./dial.ts";
 import { patientTimer } from "./patient-timer.ts";
+import { ReadinessCheck, type ReadinessCheckOptions } from "./readiness-check.ts";
 
 /** A ping is late after this time (milliseconds). */
 const LATE_MS = 500;
@@ -43,16 +45,15 @@ const AFTER_FAILURE = {
 /** Longest time for one dial, as client-go's for the TLS handshake (milliseconds). */
 const DIAL_TIMEOUT_MS = 10_000;
 
-export interface LinkOptions {
-  readonly clock: Clock;
+export interface LinkOptions extends ReadinessCheckOptions {
   /** Time from one answer to the next ping (milliseconds). */
   readonly pingIntervalMs: number;
-  readonly dial: (options: DialOptions) => Promise<Channel>;
 }
 
 /** A channel, and what the link knows about it. */
 export interface Connection {
   readonly channel: Channel;
+  readonly readiness: ReadinessCheck;
   /**
    * The ping that awaits its answer. `received` is the channel's counter when the ping was
    * sent.
@@ -177,6 +178,10 @@ export class Link {
     this.#schedulePing();
     for (const waiter of this.#waiters) waiter.resolve();
     this.#waiters.clear();
+    connection?.readiness.runIfDue((channel) => {
+      this.#use(channel);
+      this.#onAlive();
+    });
   }
 
   #schedulePing(): void {
@@ -208,6 +213,7 @@ export class Link {
     const connection = this.#current;
     if (connection === undefined) return undefined;
     this.#current = undefined;
+    connection.readiness.stop();
     const now = this.#options.clock.now();
     const isLongOutage = now - (connection.ping?.sentAt ?? now) > RELIST_AFTER_MS;
     connection.end = isLongOutage ? "Silent" : reason;
@@ -258,18 +264,19 @@ export class Link {
 
   #onDialed(channel: Channel, signal: AbortSignal): void {
     if (signal.aborted) return channel.close();
-    if (this.#hasAnswered) {
-      channel.close();
-    } else {
-      this.#giveUp("Replaced")?.close();
-      const connection = { channel };
-      channel.listener = {
-        onEnd: (isOrderly) => this.#onEnd(connection, isOrderly),
-        onActivity: () => this.#schedulePing(),
-      };
-      this.#current = connection;
-    }
+    if (this.#hasAnswered) channel.close();
+    else this.#use(channel);
     this.#onAlive();
+  }
+
+  #use(channel: Channel): void {
+    this.#giveUp("Replaced")?.close();
+    const connection = { channel, readiness: new ReadinessCheck(channel, this.#options) };
+    channel.listener = {
+      onEnd: (isOrderly) => this.#onEnd(connection, isOrderly),
+      onActivity: () => this.#schedulePing(),
+    };
+    this.#current = connection;
   }
 
   #onDialFailed(error: unknown, signal: AbortSignal): void {

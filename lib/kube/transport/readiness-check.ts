@@ -1,0 +1,132 @@
+/**
+ * An API server that has lost etcd still answers pings, and its watches stay open and silent. Only
+ * `/readyz` tells it from an idle one. The Service `kubernetes` drops such a server, so a new
+ * connection reaches another one, if there is one.
+ */
+import type { Clock } from "../../runtime/clock.ts";
+import type { Logger } from "../../runtime/log.ts";
+import type { Channel } from "./channel.ts";
+import type { DialOptions } from "./dial.ts";
+import { patientTimer } from "./patient-timer.ts";
+
+/** Longest time between two checks (milliseconds). That's 1,920 requests a day. */
+const POLL_MS = 45_000;
+/** Shortest time between two checks, however many requests fail (milliseconds). */
+const SHORTEST_MS = 3_000;
+/** While no server is ready, a pause is this share of the time so far. */
+const BACKOFF_SHARE = 1 / 4;
+/** Time for one server to answer (milliseconds). An API server gives etcd 2 s. */
+const TIMEOUT_MS = 5_000;
+/** With these, a server or a proxy only declines to tell. A 401 can mean that etcd is lost. */
+const DECLINED: ReadonlySet<number | undefined> = new Set([403, 404, 429]);
+const READY = 200;
+
+export interface ReadinessCheckOptions {
+  readonly clock: Clock;
+  readonly log?: Logger | undefined;
+  readonly dial: (options: DialOptions) => Promise<Channel>;
+  /** The current headers of every request. */
+  readonly headers: () => Readonly<Record<string, string>>;
+}
+
+/** Checks the server behind one channel. The link's pings drive it, so it has no timer. */
+export class ReadinessCheck {
+  readonly #options: ReadinessCheckOptions;
+  readonly #channel: Channel;
+  /** Ends the request or the dial in progress. */
+  #attempt: AbortController | undefined;
+  #state: "waiting" | "checking" | "stopped" = "waiting";
+  #checkedAt: number;
+  #isDoubted = false;
+  #unreadySince: number | undefined;
+
+  constructor(channel: Channel, options: ReadinessCheckOptions) {
+    this.#options = options;
+    this.#channel = channel;
+    this.#checkedAt = options.clock.now();
+  }
+
+  /** Brings the next check forward. Call it after a timeout or a server error. */
+  doubt(): void {
+    this.#isDoubted = true;
+  }
+
+  /** Checks if it's time. `replace` gets a channel to a ready server, if this one isn't ready. */
+  runIfDue(replace: (channel: Channel) => void): void {
+    const isDue = this.#options.clock.now() >= this.#checkedAt + this.#pauseMs;
+    // Without room for a stream, the request would time out in the queue.
+    if (!isDue || this.#state !== "waiting" || !this.#channel.hasRoom) return;
+    this.#state = "checking";
+    void this.#check(replace).finally(() => {
+      if (this.#state === "checking") this.#state = "waiting";
+    });
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#attempt?.abort();
+  }
+
+  get #pauseMs(): number {
+    if (this.#unreadySince === undefined) return this.#isDoubted ? SHORTEST_MS : POLL_MS;
+    const lastedMs = this.#checkedAt - this.#unreadySince;
+    return Math.min(Math.max(BACKOFF_SHARE * lastedMs, SHORTEST_MS), POLL_MS);
+  }
+
+  async #check(replace: (channel: Channel) => void): Promise<void> {
+    const { clock, dial, log } = this.#options;
+    this.#checkedAt = clock.now();
+    this.#isDoubted = false;
+    const status = await this.#ask(this.#channel);
+    if (status === READY || DECLINED.has(status)) {
+      this.#unreadySince = undefined;
+      return;
+    }
+
+    const other = await this.#inTime((signal) => dial({ signal, onConnected: () => {} }));
+    const isOtherReady = other !== undefined && (await this.#ask(other)) === READY;
+    if (this.#state === "stopped") return other?.close();
+    if (isOtherReady) {
+      const msg = "The API server wasn't ready, so Herald has connected to one that is";
+      log?.info("apiServerReplaced", { msg, status });
+      return replace(other);
+    }
+
+    other?.close();
+    if (this.#unreadySince !== undefined) return;
+    this.#unreadySince = this.#checkedAt;
+    log?.warn("apiServerNotReady", {
+      msg:
+        "The API server doesn't report that it's ready, so Herald may miss changes until it " +
+        "finds one that does. Check the API server and etcd",
+      status,
+    });
+  }
+
+  /** The HTTP status of `/readyz`, which everybody may read. Undefined if no response comes. */
+  #ask(channel: Channel): Promise<number | undefined> {
+    return this.#inTime(async (signal) => {
+      const headers = this.#options.headers();
+      const { code, body } = await channel.send({
+        method: "GET",
+        path: "/readyz",
+        headers,
+        signal,
+      });
+      body.resume();
+      return code;
+    });
+  }
+
+  /** Undefined if the work fails or times out. */
+  async #inTime<R>(work: (signal: AbortSignal) => Promise<R>): Promise<R | undefined> {
+    if (this.#state === "stopped") return undefined;
+    const attempt = new AbortController();
+    const timer = patientTimer(this.#options.clock, TIMEOUT_MS, () => attempt.abort());
+    this.#attempt = attempt;
+    const result = await work(attempt.signal).catch(() => undefined);
+    this.#attempt = undefined;
+    timer.cancel();
+    return result;
+  }
+}
