@@ -5,11 +5,16 @@
  */
 import { setMaxListeners } from "node:events";
 import { createConnection } from "node:net";
+import tls from "node:tls";
 import type { Node } from "../../lib/kube/objects.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 
 const DEFAULT_KUBELET_PORT = 10_250;
+/** Number of nodes that are probed for comparison. */
+export const CONTROL_NODES = 3;
+/** Time for a kubelet to accept a connection, and to complete its handshake (milliseconds). */
+const ACCEPT_MS = 3_000;
 /**
  * Time between two connections to a silent node, so that one lost packet doesn't count as silence
  * (milliseconds).
@@ -19,7 +24,7 @@ const ROUND_MS = 100;
 const SILENT_ROUNDS = 3;
 /** Longest wait for an answer of any node, in rounds. */
 const CONTROL_ROUNDS = 10;
-/** Errors that the other host or its firewall causes. Other errors arise on this side. */
+/** Errors from the other host, or from a firewall on either side. The sender is unknown. */
 const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EACCES"]);
 
 /** Calls `onAnswer` if the host accepts or refuses a connection before `signal` aborts. */
@@ -42,6 +47,22 @@ export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
   // ARP request that failed after 3 s. Only a firewall also rejects a second connection at once.
   connect(() => connect(onAnswer));
 };
+
+/** Whether the host accepts a TCP connection. Never rejects. */
+export type Accepts = (target: Parameters<TcpProbe>[0]) => Promise<boolean>;
+
+/**
+ * Also completes a TLS handshake, because a kubelet logs each connection that ends before (Go's
+ * net/http: "TLS handshake error"). It sends no data, so any certificate will do.
+ */
+export const acceptsQuietly: Accepts = (target) =>
+  new Promise((resolve) => {
+    const socket = tls.connect({ ...target, rejectUnauthorized: false }, () => socket.end());
+    AbortSignal.timeout(ACCEPT_MS).addEventListener("abort", () => socket.destroy());
+    socket.on("connect", () => resolve(true));
+    socket.on("close", () => resolve(false));
+    socket.on("error", () => {}).resume();
+  });
 
 /**
  * Probes the suspects, and for comparison the control nodes, which are believed to be up.
@@ -80,7 +101,8 @@ export function addressesOf({ status }: Node): string[] {
   return [...byFamily.values()].flatMap(([first]) => first?.address ?? []);
 }
 
-function targetsOf(node: Node): { host: string; port: number }[] {
+/** Where the node's kubelet listens. */
+export function targetsOf(node: Node): { host: string; port: number }[] {
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || DEFAULT_KUBELET_PORT;
   return addressesOf(node).map((host) => ({ host, port }));
 }

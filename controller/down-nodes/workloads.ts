@@ -8,13 +8,15 @@ import {
   type CustomResource,
   type EndpointSlice,
   endpointSlices,
+  type Pod,
+  pods,
   type ResourceType,
   type Service,
   serviceBgpStatuses,
   serviceL2Statuses,
   services,
 } from "../../lib/kube/objects.ts";
-import { identityOf } from "../../lib/kube/strip.ts";
+import { identityOf, stripFor } from "../../lib/kube/strip.ts";
 import { leaderStatus, routeStatus } from "../../lib/status/parse-statuses.ts";
 
 export interface Workloads {
@@ -120,4 +122,23 @@ function stripSlice(slice: EndpointSlice, nodes: ReadonlySet<string>): EndpointS
 
 function stripStatus({ metadata, status = {} }: CustomResource): CustomResource {
   return { metadata: { name: metadata.name }, status };
+}
+
+/**
+ * The controllers and speakers in Herald's namespace.
+ *
+ * @throws KubeError
+ */
+export async function listOwnPods(options: {
+  readonly client: KubeClient;
+  readonly namespace: string;
+}): Promise<Pod[]> {
+  const { client, namespace } = options;
+  const labelSelector = "app.kubernetes.io/component in (controller,speaker)";
+  const { items } = await client.list(pods, {
+    namespace,
+    labelSelector,
+    transform: stripFor(pods),
+  });
+  return items;
 }

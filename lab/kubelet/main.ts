@@ -10,9 +10,10 @@ import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { uptime } from "node:os";
 import { join } from "node:path";
-import { ipsOf, BACKEND_HOST, type Host, hostsOf } from "../cluster/hosts.ts";
+import { ipsOf, BACKEND_HOST, type Host, hostsOf, namespaceOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";
 import { type LabFolder, type LabState, labFolder, readState } from "../cluster/state.ts";
+import { inNetworkNamespace } from "../network-namespace.ts";
 import { pause } from "../poll.ts";
 import { CHECKOUT, kubernetesVersion } from "../programs.ts";
 import { Api, ApiError, type WatchEvent } from "./api.ts";
@@ -50,6 +51,7 @@ const DEFAULT_GRACE_SECONDS = 30;
 /** A kubelet compares its pods with the API every 10 seconds. This one takes the worst case. */
 const REVERT_MS = 10_000;
 const RETRY_MS = 250;
+const KUBELET_PORT = 10_250;
 
 class KubeletSimulator {
   readonly #state: LabState;
@@ -151,6 +153,10 @@ class KubeletSimulator {
     const Pods = this.#state.podNetwork === "overlay" ? CniPods : PodBackends;
     this.#backends.set(host.name, new Pods(this.#state.name, host, this.#processes));
     void reporter.run(kubernetesVersion());
+
+    // Herald's controller checks that this port accepts connections.
+    const server = createServer().on("connection", (socket) => socket.destroy());
+    inNetworkNamespace(namespaceOf(this.#state.name, host.name), () => server.listen(KUBELET_PORT));
   }
 
   #noteNode(event: WatchEvent<Node>): void {

@@ -254,6 +254,13 @@ export const tokenReviews: ResourceType<TokenReview> = {
   kind: "TokenReview",
   namespaced: false,
 };
+export const selfSubjectAccessReviews: ResourceType<SubjectAccessReview> = {
+  group: "authorization.k8s.io",
+  version: "v1",
+  plural: "selfsubjectaccessreviews",
+  kind: "SelfSubjectAccessReview",
+  namespaced: false,
+};
 export const subjectAccessReviews: ResourceType<SubjectAccessReview> = {
   group: "authorization.k8s.io",
   version: "v1",

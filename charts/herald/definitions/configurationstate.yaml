@@ -101,6 +101,25 @@ spec:
                         description: When the controller noticed it last.
                         type: string
                         format: date-time
+                markingObstacles:
+                  description: >-
+                    Herald's addition, only for the controller. By name of a controller's pod, what
+                    would keep it from marking the pods of a node that goes down.
+                  type: object
+                  maxProperties: 100
+                  additionalProperties:
+                    description: One obstacle.
+                    type: object
+                    required: [message, nextStep]
+                    properties:
+                      message:
+                        description: The cause.
+                        type: string
+                        maxLength: 4096
+                      nextStep:
+                        description: What to do about it.
+                        type: string
+                        maxLength: 4096
                 refutedReports:
                   description: >-
                     Herald's addition, only for the controller. Reports of speakers that a node is

@@ -1,0 +1,205 @@
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import tls from "node:tls";
+import { expect, test } from "vitest";
+import {
+  reportsDown,
+  resource,
+  snapshotWith,
+  speakerStatus,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { explainCluster } from "../../lib/diagnosis/summary/cluster-report.ts";
+import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
+import { COMPONENT_LABEL, NAME_LABEL } from "../../lib/kube/herald-pod.ts";
+import {
+  configurationStates,
+  type CustomResource,
+  nodes,
+  pods,
+  selfSubjectAccessReviews,
+  speakerStatuses,
+} from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import { makeCertificate } from "../../lib/server/certificate-maker.ts";
+import { markingObstaclesOf } from "../../lib/status/marking-obstacles.ts";
+import { acceptsQuietly } from "./kubelet-probe.ts";
+import { MarkingCheck } from "./marking-check.ts";
+
+const namespace = "metallb-system";
+const HOUR_MS = 3_600_000;
+const OLD = { message: "An old cause.", nextStep: "An old cure." };
+
+/** Nodes are given by their numbers. The controller "own" runs on node1, and "other" on node2. */
+interface Setup {
+  readonly size?: number;
+  readonly closed?: readonly number[];
+  readonly notReady?: readonly number[];
+  readonly withoutAddress?: readonly number[];
+  readonly speakers?: readonly number[];
+  readonly statuses?: readonly CustomResource[];
+  /** What RBAC allows. */
+  readonly verbs?: readonly string[];
+  readonly stored?: object;
+}
+
+class Scene {
+  readonly clock = new FakeClock();
+  readonly client = new FakeKubeClient();
+  readonly probed: number[] = [];
+  readonly events: string[] = [];
+  closed: readonly number[];
+
+  constructor(setup: Setup) {
+    const { client, clock } = this;
+    const { size = 3, speakers = [1, 2], verbs = ["patch"], stored = {} } = setup;
+    this.closed = setup.closed ?? [];
+    for (let node = 1; node <= size; node++) this.#addNode(node, setup);
+    for (const node of speakers) this.#addPod(`speaker${node}`, "speaker", node);
+    this.#addPod("own", "controller", 1);
+    this.#addPod("other", "controller", 2);
+    for (const each of setup.statuses ?? [speakerStatus("node1", {})]) {
+      client.put(speakerStatuses, each);
+    }
+    client.put(configurationStates, resource("controller", {}, { markingObstacles: stored }));
+    client.onReview(selfSubjectAccessReviews, (review) => ({
+      ...review,
+      status: { allowed: verbs.includes(review.spec.resourceAttributes?.verb ?? "") },
+    }));
+
+    const note = (event: string): void => void this.events.push(event);
+    new MarkingCheck({
+      client,
+      clock,
+      namespace,
+      podName: "own",
+      random: seededRandom(1),
+      log: { ...silentLogger, warn: note, info: note },
+      accepts: async ({ host }) => {
+        // The kubelets listen only on IPv4.
+        if (host.includes(":")) return false;
+        const node = Number(host.at(-1));
+        this.probed.push(node);
+        return !this.closed.includes(node);
+      },
+    }).start();
+  }
+
+  get writes(): number {
+    return this.client.calls.filter(({ verb }) => verb === "patch").length;
+  }
+
+  /** What `doctor` says about recovery after this time. */
+  async doctorAfter(ms: number): Promise<string> {
+    await this.clock.advance(ms);
+    const snapshot = snapshotWith({
+      pods: (await this.client.list(pods)).items,
+      configurationStates: (await this.client.list(configurationStates)).items,
+    });
+    return explainCluster(snapshot)
+      .problems.filter(({ reason }) => reason === "SlowRecovery")
+      .map(({ severity, message, nextStep }) => `${severity}: ${message} ${nextStep}`)
+      .join();
+  }
+
+  #addNode(node: number, { notReady = [], withoutAddress = [] }: Setup): void {
+    const ips = withoutAddress.includes(node) ? [] : [`2001:db8::${node}`, `192.0.2.${node}`];
+    this.client.put(nodes, {
+      metadata: { name: `node${node}` },
+      status: {
+        addresses: ips.map((address) => ({ type: "InternalIP", address })),
+        conditions: [{ type: "Ready", status: notReady.includes(node) ? "Unknown" : "True" }],
+      },
+    });
+  }
+
+  #addPod(name: string, component: string, node: number): void {
+    const labels = { [NAME_LABEL]: "herald", [COMPONENT_LABEL]: component };
+    this.client.put(pods, {
+      metadata: { namespace, name, labels },
+      spec: { nodeName: `node${node}` },
+      status: { phase: "Running" },
+    });
+  }
+}
+
+test("a healthy cluster gets two probes an hour, and no write", async () => {
+  const scene = new Scene({ size: 6 });
+  expect(await scene.doctorAfter(1.5 * HOUR_MS)).toBe("");
+  expect([scene.probed, scene.writes, scene.events]).toEqual([[2, 3, 2, 3], 0, []]);
+});
+
+test.each<[string, Setup, RegExp]>([
+  ["the port is closed", { closed: [2, 3] }, /^warning: .*node2 or node3.*TCP port 10250/],
+  ["only one other node accepts", { closed: [3] }, /kubelet of node3,/],
+  ["the other one of two nodes is closed", { size: 2, closed: [2] }, /kubelet of node2,/],
+  ["the nodes for comparison are closed", { size: 6, closed: [2, 3, 4] }, /10250/],
+  [
+    "only a former speaker reports the node",
+    { closed: [3], statuses: [reportsDown("node9", "node3")] },
+    /10250/,
+  ],
+  ["a Node has no address", { withoutAddress: [3] }, /InternalIP: node3/],
+  ["the next failure is one too many", { notReady: [3] }, /More than half/],
+  ["the speakers can't report", { statuses: [] }, /SpeakerStatus/],
+  ["the controller may not mark", { verbs: [] }, /no permission/],
+  ["the cluster has no RBAC", { verbs: ["patch", "bypass"] }, /administrator/],
+])("doctor warns if %s", async (_, setup, warning) => {
+  expect(await new Scene(setup).doctorAfter(60_000)).toMatch(warning);
+});
+
+test.each<[string, Setup]>([
+  ["there is one node", { size: 1 }],
+  ["there are two nodes", { size: 2 }],
+  ["enough other nodes accept", { size: 5, closed: [2, 3] }],
+  ["one of four nodes isn't ready", { size: 4, notReady: [2], withoutAddress: [2] }],
+  ["the silent node is down", { closed: [3], statuses: [reportsDown("node1", "node3")] }],
+  ["the speakers haven't started", { speakers: [], statuses: [] }],
+  ["the cause ended while the controller restarted", { stored: { own: OLD } }],
+  ["the pod that warned is gone", { stored: { gone: OLD } }],
+])("doctor doesn't warn if %s", async (_, setup) => {
+  expect(await new Scene(setup).doctorAfter(60_000)).toBe("");
+});
+
+test("a warning comes once, after a minute, and ends within 30 s after its cause", async () => {
+  const scene = new Scene({ closed: [2] });
+  expect(await scene.doctorAfter(59_000)).toBe("");
+  expect(await scene.doctorAfter(541_000)).not.toBe("");
+  scene.closed = [];
+  expect(await scene.doctorAfter(30_000)).toBe("");
+
+  scene.closed = [2];
+  expect(await scene.doctorAfter(HOUR_MS + 59_000)).toBe("");
+  expect([scene.writes, scene.events]).toEqual([2, ["slowRecovery", "slowRecoveryEnded"]]);
+});
+
+test("a replica keeps the other one's warning, and removes those of former pods", async () => {
+  const { clock, client } = new Scene({ closed: [2], stored: { other: OLD, gone: OLD } });
+  await clock.advance(60_000);
+  const { items } = await client.list(configurationStates);
+  expect([...markingObstaclesOf(items).keys()]).toEqual(["other", "own"]);
+});
+
+test("without a ConfigurationState, only the log warns", async () => {
+  const scene = new Scene({ closed: [2] });
+  scene.client.remove(configurationStates, { namespace, name: "controller" });
+  await scene.clock.advance(120_000);
+  expect([scene.writes, scene.events]).toEqual([0, ["slowRecovery"]]);
+});
+
+test("the probe completes a kubelet's handshake, and fails on a refusal", async () => {
+  const host = "127.0.0.1";
+  const issued = await makeCertificate({ names: ["kubelet"], wallMs: Date.now(), days: 1 });
+  const server = tls.createServer({ cert: issued.certificatePem, key: issued.privateKeyPem });
+  await once(server.listen(0, host), "listening");
+  const { port } = server.address() as AddressInfo;
+
+  const handshake = once(server, "secureConnection");
+  expect(await acceptsQuietly({ host, port })).toBe(true);
+  const [socket] = await handshake;
+  await once(socket.resume(), "end");
+
+  server.close();
+  expect(await acceptsQuietly({ host, port })).toBe(false);
+});

@@ -1,0 +1,127 @@
+/** Finds out what would keep this replica from marking pods if a node failed now. */
+import type { KubeClient } from "../../lib/kube/client.ts";
+import {
+  type Node,
+  nodes,
+  selfSubjectAccessReviews,
+  speakerStatuses,
+} from "../../lib/kube/objects.ts";
+import { stripFor } from "../../lib/kube/strip.ts";
+import { isNotReady } from "../../lib/placement/object-info.ts";
+import { reportsOf } from "../../lib/status/down-nodes.ts";
+import { readySpeakersOf } from "../../lib/status/herald-pods.ts";
+import type { MarkingObstacle } from "../../lib/status/marking-obstacles.ts";
+import { type Accepts, CONTROL_NODES, targetsOf } from "./kubelet-probe.ts";
+import { listOptional, listOwnPods } from "./workloads.ts";
+
+/** If one of these nodes fails, the other one shows that the controller's probes get through. */
+const NEEDED_NODES = 2;
+
+const OBSTACLES = {
+  fewReadyNodes: {
+    message: "More than half of the nodes would then be down, and Herald would mark no pods.",
+    nextStep: "Repair the nodes that aren't ready, or remove those that you no longer use.",
+  },
+  noReports: {
+    message: "No speaker has a SpeakerStatus, in which it could report the node.",
+    nextStep:
+      "Check that Herald's CRDs are installed, and look for updatesFailing in the speakers' logs.",
+  },
+  noPermission: {
+    message: "The controller has no permission to change the status of pods.",
+    nextStep: "Give it the RBAC rules in docs/reference/permissions.md.",
+  },
+  administrator: {
+    message: "The controller marks no pods, because no admission policy limits an administrator.",
+    nextStep:
+      "Check that the cluster uses RBAC, and that the controller has only the chart's roles.",
+  },
+} as const;
+
+export interface ObstacleOptions {
+  readonly client: KubeClient;
+  readonly accepts: Accepts;
+  /** Herald's own namespace. */
+  readonly namespace: string;
+  readonly podName: string;
+}
+
+/**
+ * The first obstacle, if there is one. Changes nothing in the cluster.
+ *
+ * @throws KubeError
+ */
+export async function findObstacle(options: ObstacleOptions): Promise<MarkingObstacle | undefined> {
+  const { client, namespace, podName, accepts } = options;
+  const { items: all } = await client.list(nodes, { transform: stripFor(nodes) });
+  const ready = all.filter((node) => !isNotReady(node));
+  // Nothing survives the last node.
+  if (ready.length < 2) return undefined;
+  if (2 * (ready.length - 1) < all.length) return OBSTACLES.fewReadyNodes;
+
+  const ownPods = await listOwnPods(options);
+  const speakers = readySpeakersOf(ownPods);
+  const statuses = await listOptional(client, speakerStatuses, { namespace });
+  if (speakers.size > 0 && statuses.length === 0) return OBSTACLES.noReports;
+
+  // A pod reaches its own node despite NetworkPolicies, and a node that is down proves nothing.
+  const unfit = new Set([
+    ownPods.find(({ metadata }) => metadata.name === podName)?.spec?.nodeName,
+    ...reportsOf(statuses, [])
+      .filter(({ reporter }) => speakers.has(reporter))
+      .map(({ node }) => node),
+  ]);
+  const others = ready.filter(({ metadata }) => !unfit.has(metadata.name));
+  return checkAddresses(ready) ?? (await checkKubelets(others, accepts)) ?? checkRbac(client);
+}
+
+function checkAddresses(ready: readonly Node[]): MarkingObstacle | undefined {
+  const lacking = ready.find((node) => targetsOf(node).length === 0);
+  if (lacking === undefined) return undefined;
+  return {
+    message: `The controller can't probe a Node without an InternalIP: ${lacking.metadata.name}.`,
+    nextStep: "Check the kubelet's flag --node-ip.",
+  };
+}
+
+/** Tries the nodes that would be probed for comparison, until enough of them accept. */
+async function checkKubelets(
+  others: readonly Node[],
+  accepts: Accepts,
+): Promise<MarkingObstacle | undefined> {
+  const closed: Node[] = [];
+  let open = 0;
+  for (const node of others.slice(0, CONTROL_NODES + 1)) {
+    const results = await Promise.all(targetsOf(node).map((target) => accepts(target)));
+    if (results.includes(true)) open += 1;
+    else closed.push(node);
+    if (open === NEEDED_NODES) return undefined;
+  }
+
+  const [target] = closed.flatMap(targetsOf);
+  if (target === undefined) return undefined;
+  const names = closed.map(({ metadata }) => metadata.name).join(" or ");
+  return {
+    message:
+      `The controller can't connect to the kubelet of ${names}, ` +
+      "which is how it confirms that a node is down.",
+    nextStep:
+      `Allow TCP port ${target.port} from the controller's pods to all nodes, in your firewalls ` +
+      "and NetworkPolicies. See docs/guides/install.md#open-firewall-ports.",
+  };
+}
+
+/** @throws KubeError */
+async function checkRbac(client: KubeClient): Promise<MarkingObstacle | undefined> {
+  const may = async (resourceAttributes: Record<string, string>): Promise<boolean> => {
+    const review = { metadata: { name: "" }, spec: { resourceAttributes } };
+    const { status } = await client.create(selfSubjectAccessReviews, review);
+    return status?.allowed === true;
+  };
+  const mark = { verb: "patch", resource: "pods", subresource: "status" };
+  if (!(await may(mark))) return OBSTACLES.noPermission;
+
+  // The chart's policies exempt whoever has this permission: see templates/_policies.tpl.
+  const bypass = { verb: "bypass", group: "metallb.io", resource: "admissionpolicies" };
+  return (await may(bypass)) ? OBSTACLES.administrator : undefined;
+}
