@@ -2,23 +2,19 @@
  * Mistakes and faults that no load balancer can repair, or that only look like one. Herald must say
  * what is true about them. The benchmark doesn't run these.
  */
-import { test } from "vitest";
 import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { deployLocalApp, LOCAL_SERVICE } from "./network-situations.ts";
 import { EXCLUDE_LABEL } from "./node-situations.ts";
-import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
 import { nftSet } from "./scene/faults.ts";
 import { addAddresses } from "./scene/networks.ts";
 import type { SituationScene } from "./scene/scene.ts";
-import { expectRecovered, runSituation, type Situation } from "./situation.ts";
-import { NODES } from "./situations.ts";
+import type { Situation } from "./situation.ts";
 
-const BUDGET_MS = 40_000;
 const ONE_SERVICE = { count: 1, ipv4Only: true };
 const HTTP = { name: "http", port: 80, targetPort: 8080 };
 
-const MISTAKES: readonly Situation[] = [
+export const MISTAKES: readonly Situation[] = [
   {
     name: "local-behind-firewall",
     title: "A firewall on the node drops all traffic of a `Local` Service",
@@ -98,19 +94,6 @@ const MISTAKES: readonly Situation[] = [
     tolerated: ["warning SpeakersUnreachable"],
   },
 ];
-
-describeOnTestbed(
-  "Herald's word is true",
-  { name: "mistakes", nodes: NODES },
-  (testbed, checker) => {
-    for (const situation of MISTAKES) {
-      test(`${situation.name}: ${situation.title}`, async () => {
-        const options = { budgetMs: BUDGET_MS, checker: checker() };
-        expectRecovered(await runSituation(testbed(), situation, options));
-      });
-    }
-  },
-);
 
 async function setPorts(scene: SituationScene, ports: readonly object[]): Promise<void> {
   const patch = (value: readonly object[]): Promise<string> => {

@@ -1,0 +1,31 @@
+/** `HERALD_ROUNDS` runs only random faults, with this many seeds. `HERALD_SEED` sets the first. */
+import { test } from "vitest";
+import { seeds } from "../../seed.ts";
+import { MISTAKES } from "./mistakes.ts";
+import { NODES, randomSituation, RECOVERY_MS } from "./random-faults.ts";
+import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
+import { expectRecovered, runSituation } from "./situation.ts";
+
+const ROUNDS = process.env["HERALD_ROUNDS"];
+const BUDGET_MS = 40_000;
+
+describeOnTestbed(
+  "mistakes and random faults",
+  { name: "mistakes", nodes: NODES },
+  (testbed, checker) => {
+    for (const situation of ROUNDS === undefined ? MISTAKES : []) {
+      test(`Herald's word is true, ${situation.name}: ${situation.title}`, async () => {
+        const options = { budgetMs: BUDGET_MS, checker: checker() };
+        expectRecovered(await runSituation(testbed(), situation, options));
+      });
+    }
+
+    for (const seed of seeds(Number(ROUNDS ?? 3))) {
+      const situation = randomSituation(seed, checker);
+      test(`one node serves each VIP, ${situation.name}: ${situation.title}`, async () => {
+        const outcome = await runSituation(testbed(), situation, { budgetMs: RECOVERY_MS });
+        expectRecovered(outcome);
+      });
+    }
+  },
+);
