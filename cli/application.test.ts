@@ -194,7 +194,7 @@ describe("kubectl herald doctor", () => {
       const { code, out } = await herald("doctor", changes);
       expect(code).toBe(0);
       expect(out.replaceAll(/\s+/g, " ")).toMatch(
-        /^WARNING Service default\/web: .* node2 got no answer from port 443\./,
+        /^WARNING Service default\/web: .* node2 got no answer from TCP port 443\./,
       );
     });
 
@@ -329,7 +329,7 @@ describe("kubectl herald explain", () => {
     expect(out).toMatch(
       new RegExp(
         "^default/web is reachable\\. node1 announces 10\\.0\\.0\\.1 over layer 2\\. " +
-          "node2 connected to port 80 in 32 of 32 attempts\\.\n\n" +
+          "node2 connected to TCP port 80 in 32 of 32 attempts\\.\n\n" +
           'Address: 10\\.0\\.0\\.1 from pool "pool"\n' +
           "Leader: {2}node1, MAC address 02:00:00:00:00:01\n",
       ),

@@ -45,7 +45,7 @@ const CHECK_THE_ROUTER =
   '"show bgp summary".';
 const HEADLINES: Partial<Record<ServiceReport["state"], string>> = {
   pending: "is waiting for an address",
-  uncertain: "failed its test, which may not affect clients",
+  uncertain: "has a problem that may not affect clients",
 };
 /** Width of the labels, such as "Address: ". */
 const LABEL_WIDTH = 9;

@@ -38,7 +38,7 @@ describe("kubectl herald test", () => {
         "^1 of 1 Service is reachable\\.\nHerald tests only TCP .*\n\n" +
           "SERVICE .*\n" +
           "default/web +10\\.0\\.0\\.1 +reachable +node1 announces .* node2 " +
-          "connected to port 80 in 32 of 32 attempts\\.\n$",
+          "connected to TCP port 80 in 32 of 32 attempts\\.\n$",
         "s",
       ),
     );

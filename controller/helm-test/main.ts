@@ -72,7 +72,7 @@ async function countFailures(): Promise<number> {
     if (status !== "True" && reason !== "NoPods") failures += 1;
     printOut(`${namespace}/${name} ${addresses.join(",")} ${reason}: ${message}\n`);
   }
-  printOut(`${failures} of ${found.length} Services are unreachable.\n`);
+  printOut(`${failures} of ${found.length} Services didn't pass.\n`);
   return failures;
 }
 

@@ -156,9 +156,11 @@ export function announcedPatch(
   }
   const next = withCondition(current, condition, now);
   if (next === current) return undefined;
-  // The status stays False, so only a new time can record that a node has announced the address.
-  // From then on, the Service keeps the address even after a conflict.
-  const since = isAnnounced && wasNeverAnnounced(current) ? { lastTransitionTime: now } : {};
+  // The time records whether a node has announced the address, also if the status stays False, or
+  // becomes Unknown without that. From then on, the Service keeps the address after a conflict.
+  const isNew = condition.status !== "True" && wasNeverAnnounced(current);
+  const before = conditionOf(current, ANNOUNCED)?.lastTransitionTime;
+  const since = isNew ? { lastTransitionTime: isAnnounced ? now : before } : {};
   const own = next.filter(({ type }) => type === ANNOUNCED);
   return { status: { conditions: own.map((each) => ({ ...each, ...since })) } };
 }

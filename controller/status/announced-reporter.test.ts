@@ -135,7 +135,7 @@ describe("the condition metallb.io/Announced", () => {
     await fixture.pass(2 * SETTLE_MS);
     expect(fixture.condition).toBe(
       "True Reachable: node1 announces 10.0.0.1 over layer 2. " +
-        "Another node connected to port 80 in 32 of 32 attempts.",
+        "Another node connected to TCP port 80 in 32 of 32 attempts.",
     );
     await fixture.pass(10 * TRANSIENT_MS);
     expect(fixture.patches).toBe(1);
@@ -266,8 +266,8 @@ describe("the condition metallb.io/Announced", () => {
       fresh.put(services, { ...web, status: { ...web.status, conditions: [...conditions] } });
     });
     const isNew = (): boolean => wasNeverAnnounced(client.peek(services, WEB)?.status?.conditions);
-    expect(isNew()).toBe(true);
-    await fixture.pass(1_000);
+    await fixture.pass(TRANSIENT_MS);
+    expect([fixture.condition, isNew()]).toEqual([expect.stringMatching(/^Unknown /), true]);
     client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Refused"));
     await fixture.pass(2 * SETTLE_MS);
     expect([fixture.condition, isNew()]).toEqual([
@@ -409,7 +409,7 @@ describe("a VIP without a leader", () => {
     expect(fixture.condition).toMatch(/^True/);
     client.remove(pods, { namespace, name: "speaker-node3" });
     await fixture.pass(4_000);
-    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: .*troubleshooting\.md#no-node/);
+    expect(fixture.condition).toMatch(/^Unknown NotAnnouncedYet: .*troubleshooting\.md#no-node/);
   });
 
   /** The VIP is new, and the speakers report a leader for another one every 5 seconds. */
@@ -430,7 +430,7 @@ describe("a VIP without a leader", () => {
     await passWithBacklog(60_000);
     expect([fixture.patches, fixture.events]).toEqual([0, []]);
     await fixture.pass(5_000);
-    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: .*troubleshooting\.md#no-node/);
+    expect(fixture.condition).toMatch(/^Unknown NotAnnouncedYet: .*troubleshooting\.md#no-node/);
   });
 
   test("gets a warning in the end, even if the speakers never stop reporting", async () => {
@@ -460,7 +460,7 @@ describe("a VIP without a leader", () => {
     report({});
     client.remove(serviceL2Statuses, STATUS);
     await fixture.pass(9_000);
-    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: /);
+    expect(fixture.condition).toMatch(/^Unknown NotAnnouncedYet: /);
   });
 
   test("names the host that has the address", async () => {
@@ -476,7 +476,7 @@ describe("a VIP without a leader", () => {
     await fixture.pass(25_000);
     expect(fixture.condition).toMatch(/^True/);
     await fixture.pass(10_000);
-    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: /);
+    expect(fixture.condition).toMatch(/^Unknown NotAnnouncedYet: /);
   });
 
   test("is down within 10 seconds if no speaker is left to be the proxy responder", async () => {

@@ -396,6 +396,7 @@ export class AnnouncedReporter {
       notReady: new Set(all.filter(isNotReady).map(({ metadata }) => metadata.name)),
       config: this.#config,
       bgp: this.#bgp,
+      arePeersUnknown: true,
       sessions: this.#sessions.list().map(sessionStatus),
       speakerStatuses,
       externalIpUsers: externalIpUsers(this.#options.services.list()),

@@ -8,14 +8,15 @@ export const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
 export const ANNOUNCED = "metallb.io/Announced";
 
 /**
- * Whether no node has announced the Service since it got its address: the condition Announced is
- * False, and hasn't changed since the assignment.
+ * Whether no node has announced the Service since it got its address: the condition Announced isn't
+ * True, and still has the time of the assignment.
  */
 export function wasNeverAnnounced(conditions: readonly Condition[] | null | undefined): boolean {
   const announced = conditions?.find(({ type }) => type === ANNOUNCED);
   const assigned = conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
   return (
-    announced?.status === "False" &&
+    announced !== undefined &&
+    announced.status !== "True" &&
     assigned !== undefined &&
     announced.lastTransitionTime <= assigned.lastTransitionTime
   );

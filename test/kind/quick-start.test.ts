@@ -78,7 +78,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
         assert.notDeepEqual(await lab.arping(CLIENT, "172.20.255.240"), []);
         const opened = await tutorial.run("Open the application");
         assert.match(opened, /Welcome to nginx/);
-        assert.match(opened, /^Reachable: .* connected to port 80 in \d+ of \d+ attempts\.$/m);
+        assert.match(opened, /^Reachable: .* connected to TCP port 80 in \d+ of \d+ attempts\.$/m);
       },
       { ...WITHIN, what: "an answer from the application, and a test from another node" },
     );

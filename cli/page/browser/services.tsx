@@ -8,7 +8,7 @@ import { Card, formatCount, Link, useFirst } from "./layout.tsx";
 const STATES = {
   reachable: "Reachable",
   untested: "Not tested",
-  uncertain: "Test failed",
+  uncertain: "Uncertain",
   degraded: "Degraded",
   unreachable: "Unreachable",
   starting: "Starting",

@@ -15,6 +15,12 @@ test("a Service isn't reachable if another one has its IP and port in externalIP
   expect(web?.summary).toContain("Service default/gateway has 10.0.0.1 in spec.externalIPs");
 });
 
+test("it's only degraded if it has another port too", () => {
+  const web = service("web", "10.0.0.1", { ports: [{ port: 80 }, { port: 80, protocol: "UDP" }] });
+  const services = withGateway("10.0.0.1").services.with(0, web);
+  expect(explainCluster(snapshotWith({ services })).services[0]?.state).toBe("degraded");
+});
+
 test("names the annotation for an external IP of a pool that nothing announces", () => {
   expect(explainCluster(snapshotWith(withGateway("10.0.0.2"))).problems).toMatchObject([
     {

@@ -20,6 +20,8 @@ export interface ClusterParts {
   /** Without the resources that have errors. */
   readonly config: Config;
   readonly bgp: BgpConfig;
+  /** The controller doesn't watch BGPPeers, so its `bgp` has none. */
+  readonly arePeersUnknown?: true;
   readonly sessions: readonly SessionStatus[];
   readonly speakers: Speakers;
   readonly speakerStatuses: readonly CustomResource[];

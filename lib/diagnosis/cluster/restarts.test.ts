@@ -12,12 +12,12 @@ function leaderWith(changes: Partial<Snapshot>): string | undefined {
   return view.services.get("default/web")?.leader?.node;
 }
 
-function serviceThatIsDown(): Service {
+function serviceWith(status: "False" | "Unknown", reason: string): Service {
   const web = service("web", "10.0.0.1");
   const condition = {
     type: "metallb.io/Announced",
-    status: "False",
-    reason: "NoSpeaker",
+    status,
+    reason,
     message: "",
     lastTransitionTime: NOW,
   } as const;
@@ -30,7 +30,11 @@ describe("the status of a leader without a ready speaker", () => {
   });
 
   test.each<[string, Partial<Snapshot>]>([
-    ["the controller reports the Service as down", { services: [serviceThatIsDown()] }],
+    [
+      "the controller reports the Service as down",
+      { services: [serviceWith("False", "NoSpeaker")] },
+    ],
+    ["the controller knows no leader", { services: [serviceWith("Unknown", "NotAnnouncedYet")] }],
     ["no controller could report that", { pods: [OTHER_SPEAKER] }],
     ["no speaker is ready", { pods: [CONTROLLER] }],
     ["the node is NotReady", { nodes: [node("node1", {}, { Ready: "False" }), node("node2")] }],

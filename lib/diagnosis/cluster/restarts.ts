@@ -19,10 +19,11 @@ export function mayBeProxied(node: string, { speakers, notReady }: Nodes): boole
   return !speakers.ready.has(node) && !notReady.has(node) && speakers.ready.size > 0;
 }
 
-/** Whether a controller runs, and hasn't reported the Service as down. */
+/** Whether a controller runs, and hasn't reported the Service as down or without a leader. */
 export function isVouchedFor(service: Service, pods: readonly Pod[]): boolean {
   const isDown = service.status?.conditions?.some(
-    ({ type, status }) => type === "metallb.io/Announced" && status === "False",
+    ({ type, status, reason }) =>
+      type === "metallb.io/Announced" && (status === "False" || reason === "NotAnnouncedYet"),
   );
   return isDown !== true && podsOf(pods, "controller").some(isReady);
 }

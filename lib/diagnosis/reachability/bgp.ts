@@ -5,6 +5,7 @@
  * each of those routes if it has a next hop for the route's IP family, and the BGPSessionState
  * shows the next hops. So a session that flaps changes one object, and not one for each Service.
  */
+import { matchesAny } from "../../config/label-selector.ts";
 import { familyOf, type IpFamily } from "../../net/ip-address.ts";
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { RouteStatus, SessionStatus } from "../../status/parse-statuses.ts";
@@ -12,12 +13,13 @@ import type { SessionReason } from "../../status/session-reason.ts";
 import { seeTroubleshooting } from "../../status/troubleshooting.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { countOf, listOf } from "../wording.ts";
-import { type Unreachable, unreachable } from "./result.ts";
+import { type Unreachable, unreachable, unreported } from "./result.ts";
 import { addressesOf } from "./service-state.ts";
 
 type Route = Pick<RouteStatus, "node" | "peers">;
 
 const OTHER_SPEAKER: SessionReason = "OtherSpeaker";
+const OR_REFUSED = "If so, look for updatesFailing in the speakers' logs.";
 const SHARE_THE_ROUTER =
   "Give Herald a session of its own: set sourceAddress in the BGPPeer to another address of the " +
   "node, and add that address as a neighbor on the router. Or delete the BGPPeer, and let the " +
@@ -99,21 +101,31 @@ export function explainUnplanned(
   const address = addressesOf(info);
   const sessions = nodes.flatMap((node) => cluster.sessionsOf(node));
   if (sessions.length === 0) {
-    return unreachable(
+    const result = mayHavePeer(nodes, cluster) ? unreported : unreachable;
+    return result(
       "NoBgpSession",
       `${listOf(nodes)} can announce ${address} over BGP, but no speaker reports a BGP session.`,
-      "Check that a valid BGPPeer selects these nodes.",
+      `Check that a valid BGPPeer selects these nodes. ${OR_REFUSED}`,
       `kubectl get bgppeers --namespace ${namespace}`,
     );
   }
   if (sessions.every(({ state }) => state !== "Established")) {
     return explainDown(sessions, address, namespace);
   }
-  return unreachable(
+  return unreported(
     "NotAnnouncedYet",
     `${listOf(nodes)} can announce ${address} over BGP, but no speaker reports that it does.`,
-    "Check that the peers of the BGPAdvertisement include one with an established session.",
+    "Check that the peers of the BGPAdvertisement include one with an established session. " +
+      OR_REFUSED,
     listSessions(namespace),
+  );
+}
+
+function mayHavePeer(names: readonly string[], { parts }: ClusterInfo): boolean {
+  if (parts.arePeersUnknown === true) return true;
+  const nodes = parts.nodes.filter(({ name }) => names.includes(name));
+  return [...parts.bgp.peers.values()].some(({ nodeSelectors }) =>
+    nodes.some(({ labels }) => matchesAny(nodeSelectors, labels)),
   );
 }
 

@@ -54,10 +54,17 @@ function explainBroadcast(
 function explainMissingPorts({ info, ports, missingPorts }: ServiceState): Unreachable | undefined {
   if (missingPorts.length === 0) return undefined;
   const names = listOf(missingPorts.map(({ targetPort }) => `"${targetPort}"`));
+  const byProtocol = Map.groupBy(missingPorts, ({ protocol }) => protocol ?? "TCP");
+  const failing = [...byProtocol].map(([protocol, some]) =>
+    describePorts(
+      some.map(({ port }) => port),
+      protocol,
+    ),
+  );
   const fault = unreachable(
     "NoTargetPort",
     `The Service's pods have no port with the name ${names}, ` +
-      `so connections to ${describePorts(missingPorts.map(({ port }) => port))} fail.`,
+      `so connections to ${listOf(failing)} fail.`,
     "Correct the targetPort of the Service, or give the port of the pods this name and protocol.",
     showPorts(info),
   );
@@ -74,7 +81,7 @@ function explainExternalIp(
     for (const user of externalIpUsers.get(address) ?? []) {
       const port = user.ports.find((each) => ports.includes(each));
       if (user.service === info.key || port === undefined) continue;
-      return unreachable(
+      const fault = unreachable(
         "ExternalIpConflict",
         `Service ${user.service} has ${address} in spec.externalIPs, and uses port ${port} too. ` +
           "Clients can reach its pods instead.",
@@ -82,6 +89,8 @@ function explainExternalIp(
           "another IP or port.",
         `kubectl describe service ${named({ key: user.service }).service}`,
       );
+      const takesAll = ports.every((each) => user.ports.includes(each));
+      return { ...fault, extent: takesAll ? undefined : "degraded" };
     }
   }
   return undefined;

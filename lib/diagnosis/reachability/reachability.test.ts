@@ -147,6 +147,22 @@ describe("a Service that no node announces", () => {
     ).toMatch(/^NoBgpSession: .*between node1 and 10.0.0.254: Connection refused/);
   });
 
+  const peer = { myASN: 64_500, peerASN: 64_501, peerAddress: "10.0.0.254" };
+  const elsewhere = { ...peer, nodeSelectors: [{ matchLabels: { rack: "none" } }] };
+  test.each<[string, string, Partial<Snapshot>]>([
+    ["uncertain", "a ServiceL2Status", {}],
+    [
+      "uncertain",
+      "a ServiceBGPStatus",
+      { ...overBgp, bgpSessions: [session("node1", "Established")] },
+    ],
+    ["uncertain", "a BGPSessionState", { ...overBgp, bgpPeers: [resource("router", peer)] }],
+    ["unreachable", "a BGPPeer", { ...overBgp, bgpPeers: [resource("router", elsewhere)] }],
+  ])("is %s if it lacks %s", (state, _, changes) => {
+    const { services } = explainCluster(snapshotWith({ l2Statuses: [], ...changes }));
+    expect(services).toMatchObject([{ state }]);
+  });
+
   test("is reachable when a node announces it over BGP", () => {
     expect(
       webWith({
@@ -290,7 +306,7 @@ describe("a Service that another node has tested", () => {
     ["NoHost", /^fails unreachable NoAnswer: .*, but node2 got no ARP .* For the possible causes/],
     ["NoRoute", /^fails unreachable NoRoute: 10.0.0.1 is outside the subnets of node2/],
     ["OtherNetwork", /^notTested untested : .* because node2 isn't on the subnet of the address/],
-    ["Silence", /^fails uncertain ConnectionTimeout: .* from port 80\. Herald can't tell why/],
+    ["Silence", /^fails uncertain ConnectionTimeout: .* from TCP port 80\. Herald can't tell why/],
   ])("explains %s", (result, expected) => {
     const l2Statuses = [l2Status("web", "node1", "FirstInRank", result, NONE)];
     const [web] = explainCluster(snapshotWith({ l2Statuses })).services;
@@ -395,11 +411,11 @@ describe("a Service with several ports", () => {
   test.each([
     ["Connected", [80, 443], "reachable", "ports 80 and 443 in 32 of 32 attempts. Only TCP is"],
     ["Connected", [80], "untested", "no speaker has tried it yet"],
-    ["Refused", [443], "degraded", "to port 443 are refused."],
-    ["Refused", [80, 443], "unreachable", "to ports 80 and 443 are refused."],
-    ["NotForwarded", [443], "degraded", "to port 443 end with an ICMP error."],
-    ["Silence", [443], "uncertain", "node2 got no answer from port 443."],
-    ["Silence", [80, 443], "uncertain", "node2 got no answer from ports 80 and 443."],
+    ["Refused", [443], "degraded", "to TCP port 443 are refused."],
+    ["Refused", [80, 443], "degraded", "to TCP ports 80 and 443 are refused. Only TCP is tested."],
+    ["NotForwarded", [443], "degraded", "to TCP port 443 end with an ICMP error."],
+    ["Silence", [443], "uncertain", "node2 got no answer from TCP port 443."],
+    ["Silence", [80, 443], "uncertain", "node2 got no answer from TCP ports 80 and 443."],
     ["NoHost", [80], "unreachable", "got no ARP or NDP reply"],
   ])("with %s for %j is %s", (result, tested, state, words) => {
     const object = l2Status("web", "node1", "FirstInRank", result);
@@ -418,8 +434,8 @@ describe("a Service with named targetPorts", () => {
   ];
 
   test.each([
-    [["a"], "degraded", 'no port with the name "htps", so connections to port 443 fail'],
-    [[], "unreachable", 'the name "http" and "htps", so connections to ports 80 and 443 fail'],
+    [["a"], "degraded", 'no port with the name "htps", so connections to TCP port 443 fail'],
+    [[], "unreachable", 'the name "http" and "htps", so connections to TCP ports 80 and 443 fail'],
     [["a", "b"], "untested", "no speaker has tried it yet"],
   ])("whose pods have %j is %s, also after an informer has stripped it", (names, state, words) => {
     const slice = { ...endpoints("web", "node1"), ports: names.map((name) => ({ name })) };

@@ -54,7 +54,8 @@ export interface Unreachable extends Explanation {
   readonly isAnnounced?: true;
   /**
    * Absent if all connections fail. `degraded`: only some do. `uncertain`: the test has failed in
-   * a way that may not affect clients, for example because a NetworkPolicy blocks only the nodes.
+   * a way that may not affect clients, for example because a NetworkPolicy blocks only the nodes,
+   * or only a report is missing.
    */
   readonly extent?: "degraded" | "uncertain" | undefined;
 }
@@ -76,4 +77,9 @@ export function unreachable(
 ): Unreachable {
   const explanation = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
   return { kind: "unreachable", ...explanation };
+}
+
+/** No speaker reports the Service. That proves no outage: the API server may refuse the report. */
+export function unreported(...explanation: Parameters<typeof unreachable>): Unreachable {
+  return { ...unreachable(...explanation), extent: "uncertain" };
 }

@@ -22,7 +22,7 @@ describe("a healthy cluster", () => {
         health: "works",
         summary:
           "node1 announces 10.0.0.1 over layer 2. " +
-          "node2 connected to port 80 in 32 of 32 attempts.",
+          "node2 connected to TCP port 80 in 32 of 32 attempts.",
         layer2: {
           node: "node1",
           since: "2026-01-01T11:00:00Z",

@@ -19,7 +19,7 @@ const REFUSED = { status: "False", reason: "ConnectionRefused" };
 function says(claim: Claim, condition: ServiceWord["condition"]): ServiceWord {
   return {
     service: "default/web",
-    targets: [{ host: "10.0.0.1", port: 80 }],
+    targets: [{ host: "10.0.0.1", port: 80, protocol: "TCP" }],
     condition,
     claims: { doctor: claim, page: claim },
     isGreenOnPage: claim.health === "works",
@@ -57,6 +57,11 @@ describe("the word about a Service", () => {
     ["works according to the condition", { ...down, condition: REACHABLE }, "none"],
     ["works according to the condition", { ...uncertain, condition: ANNOUNCED }, "none"],
     ["works according to page", { ...down, claims: { doctor: DOWN, page: WORKS } }, "some"],
+    [
+      "is down according to",
+      { ...down, targets: [{ host: "10.0.0.1", port: 53, protocol: "UDP" }] },
+      "some",
+    ],
     ["works according to its color", { ...untested, isGreenOnPage: true }, "none"],
     ["down according to the condition", { ...healthy, condition: REFUSED }, "all"],
     ["down according to doctor", { ...healthy, claims: { doctor: DOWN, page: WORKS } }, "all"],

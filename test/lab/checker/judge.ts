@@ -9,7 +9,7 @@ export type Claim = Pick<ServiceReport, "state" | "health">;
 export interface ServiceWord {
   /** "namespace/name". */
   readonly service: string;
-  /** Each TCP port on each of its IP addresses. */
+  /** Each TCP and UDP port on each of its IP addresses. */
   readonly targets: readonly Target[];
   /** The condition metallb.io/Announced. */
   readonly condition?: { readonly status: string; readonly reason: string } | undefined;
@@ -22,6 +22,7 @@ export interface ServiceWord {
 export interface Target {
   readonly host: string;
   readonly port: number;
+  readonly protocol: "TCP" | "UDP";
 }
 
 /** All that Herald says at one moment. */
@@ -107,7 +108,10 @@ function judgeService(word: ServiceWord, served: Served): string[] {
     wrong.push(`The client fails on ${service}, but it works according to ${sayWorks.join(", ")}`);
   }
   const sayDown = sourcesThatSayDown(word);
-  if (served === "all" && sayDown.length > 0) {
+  // Herald tests only TCP, which must not become its verdict on UDP.
+  const hasUdp = word.targets.some(({ protocol }) => protocol === "UDP");
+  const isUp = hasUdp ? served !== "none" : served === "all";
+  if (isUp && sayDown.length > 0) {
     wrong.push(`${service} serves the client, but is down according to ${sayDown.join(", ")}`);
   }
   return wrong;

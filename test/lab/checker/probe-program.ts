@@ -2,7 +2,8 @@
  * Each line of its input is a list with the `Target`s of each Service. It connects to all of them,
  * and prints a list with a `Served` for each Service.
  */
-import { connect } from "node:net";
+import { createSocket } from "node:dgram";
+import { connect, isIPv6 } from "node:net";
 import { createInterface } from "node:readline";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { Served, Target } from "./judge.ts";
@@ -20,14 +21,25 @@ process.exit(0);
 
 async function probe(targets: readonly Target[]): Promise<Served> {
   let connected = 0;
-  const sockets = targets
-    .flatMap((target) => Array.from({ length: ATTEMPTS }, () => connect(target)))
-    .map((socket) => socket.on("error", () => undefined).on("connect", () => (connected += 1)));
+  const closers = targets.flatMap((target) =>
+    Array.from({ length: ATTEMPTS }, () => attempt(target, () => (connected += 1))),
+  );
   await sleep(TIMEOUT_MS);
   // After a pause of this process, timers run before the events of sockets.
   await setImmediate();
-  for (const socket of sockets) socket.destroy();
+  for (const close of closers) close();
 
   if (connected === 0) return "none";
-  return connected === sockets.length ? "all" : "some";
+  return connected === closers.length ? "all" : "some";
+}
+
+/** Opens a TCP connection, or sends a datagram that a pod answers. The result closes the socket. */
+function attempt({ host, port, protocol }: Target, onServed: () => void): () => void {
+  if (protocol === "TCP") {
+    const socket = connect({ host, port }, onServed).on("error", () => undefined);
+    return () => socket.destroy();
+  }
+  const socket = createSocket(isIPv6(host) ? "udp6" : "udp4").on("error", () => undefined);
+  socket.once("message", onServed).send("hello", port, host);
+  return () => socket.close();
 }

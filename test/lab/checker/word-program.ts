@@ -76,9 +76,11 @@ function claimOf(report: Claim | undefined): Claim | null {
 }
 
 function targetsOf({ spec, status }: Service): Target[] {
-  const ports = (spec.ports ?? []).filter(({ protocol = "TCP" }) => protocol === "TCP");
+  const ports = (spec.ports ?? []).flatMap(({ port, protocol = "TCP" }): Omit<Target, "host">[] =>
+    protocol === "TCP" || protocol === "UDP" ? [{ port, protocol }] : [],
+  );
   const hosts = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
-  return hosts.flatMap((host) => ports.map(({ port }) => ({ host, port })));
+  return hosts.flatMap((host) => ports.map((port) => ({ host, ...port })));
 }
 
 /** A client that repeats its first answer for each list, so that all commands see one state. */

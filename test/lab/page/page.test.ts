@@ -87,7 +87,7 @@ describe.skipIf(reason !== undefined)(
     test("shows a Service in green only if its test has connected", async () => {
       await open(SMALL);
       fake.put({ l2Statuses: [l2Status("web", "node1", "FirstInRank", "Silence")] });
-      await soon(() => page.text(".services .state.warning")).toBe("Test failed");
+      await soon(() => page.text(".services .state.warning")).toBe("Uncertain");
       expect(await page.text(".services .state.untested")).toBe("Not tested");
       expect(await page.count(".services .state.good")).toBe(3);
       expect(await page.count(".headline.good")).toBe(0);

@@ -13,6 +13,7 @@ import type { Situation } from "./situation.ts";
 
 const ONE_SERVICE = { count: 1, ipv4Only: true };
 const HTTP = { name: "http", port: 80, targetPort: 8080 };
+const DNS = { name: "dns", port: 53, targetPort: 8081, protocol: "UDP" };
 
 export const MISTAKES: readonly Situation[] = [
   {
@@ -54,6 +55,14 @@ export const MISTAKES: readonly Situation[] = [
     fault: (scene) => setPorts(scene, [HTTP, { name: "https", port: 443, targetPort: "https" }]),
     clientFails: true,
     findings: ["error NoTargetPort"],
+  },
+  {
+    name: "only-udp",
+    title: "A Service lists a port for both protocols, and the application uses only UDP",
+    services: ONE_SERVICE,
+    fault: (scene) => setPorts(scene, [{ ...DNS, name: "tcp", protocol: "TCP" }, DNS]),
+    clientFails: true,
+    findings: ["error ConnectionRefused"],
   },
   {
     name: "metallb-crd",

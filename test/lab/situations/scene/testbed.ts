@@ -77,7 +77,8 @@ export class Testbed {
 
   /** Runs one pod of the app on this host, and waits until it's ready. */
   async deploy(app: string, host: string): Promise<void> {
-    const container = { name: "web", image: "lab/backend", ports: [{ containerPort: 8080 }] };
+    const ports = [{ containerPort: 8080 }, { containerPort: 8081, protocol: "UDP" }];
+    const container = { name: "web", image: "lab/backend", ports };
     const template = {
       metadata: { labels: { app } },
       spec: { nodeSelector: { [HOSTNAME_LABEL]: host }, containers: [container] },
