@@ -1,7 +1,7 @@
 /**
  * Packs the kubectl plugin for this machine as one program that contains Node.js:
  * dist/plugin/kubectl-herald_OS_ARCH.tar.gz. Needs Node.js 26, which can build such programs: `make
- * plugin`. Runs on Linux, macOS with Apple silicon, and Windows.
+ * plugin`. Runs on Linux, macOS with Apple silicon, and Windows. An argument replaces dist/plugin.
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,6 +11,7 @@ import { buildPlugin } from "./build-plugin.ts";
 import { copyLicenses } from "./licenses.ts";
 
 const root = resolve(import.meta.dirname, "..");
+const [target = "dist/plugin"] = process.argv.slice(2);
 const isWindows = process.platform === "win32";
 const system = isWindows ? "windows" : process.platform;
 const architecture = process.arch === "x64" ? "amd64" : process.arch;
@@ -40,10 +41,10 @@ try {
   if (process.platform === "darwin") run("codesign", "--sign", "-", "--force", program);
   run(join(folder, program), "--version");
   copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
-  mkdirSync(join(root, "dist/plugin"), { recursive: true });
+  mkdirSync(resolve(root, target), { recursive: true });
   run("tar", "-czf", "plugin.tar.gz", program, "LICENSE", "licenses");
-  copyFileSync(join(folder, "plugin.tar.gz"), join(root, "dist/plugin", name));
-  console.log(`plugin: dist/plugin/${name}`);
+  copyFileSync(join(folder, "plugin.tar.gz"), resolve(root, target, name));
+  console.log(`plugin: ${target}/${name}`);
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }

@@ -24,6 +24,15 @@ mkdir -p "$2/bin"
 for program in ${PROGRAMS.join(" ")} helm; do echo from conda-forge >"$2/bin/$program"; done
 `;
 
+/** With stale lists, a simulated installation succeeds, but the download fails. */
+const STALE_APT_GET = `#!/bin/bash
+case " $* " in
+  *" update "*) touch updated ;;
+  *" -s "*) ;;
+  *) [[ -e updated ]] && echo "installed \${*: -1}" ;;
+esac
+`;
+
 let folder: string;
 let publisher: Server;
 let port: number;
@@ -119,6 +128,17 @@ onLinux("a requirement of the last part is checked before the first part begins"
   const { code, said } = await setup("helm", "playground");
   expect(said).toContain('sudo env "PATH=$PATH" npm start');
   expect({ code, requests }).toEqual({ code: 2, requests: [] });
+});
+
+onLinux("Debian's packages are installed although apt's lists are stale", () => {
+  fake("apt-get", STALE_APT_GET);
+  // The whole setup would need root, and would change this machine's policy-rc.d.
+  const script = `source "$0"
+    PATH=$PWD/bin:$PATH policy=policy-rc.d debian_needs=(bird:bird2)
+    have() { false; }
+    install_debian`;
+  const argv = ["-ec", script, resolve(import.meta.dirname, "setup.d/packages.sh")];
+  expect(execFileSync("bash", argv, { cwd: folder, encoding: "utf8" })).toBe("installed bird2\n");
 });
 
 test("macOS gets its own helm, and needs Linux only for the lab", async () => {

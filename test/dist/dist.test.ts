@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -64,6 +64,26 @@ test("dist has the licenses of the packages in the plugin and in its page", () =
   const files = readdirSync(join(dist, "licenses/plugin"), { recursive: true, encoding: "utf8" });
   expect(files).toContainEqual(expect.stringMatching(/^@kubernetes\/client-node-.*\/LICENSE/));
   expect(files).toContainEqual(expect.stringMatching(/^preact-.*\/LICENSE/));
+});
+
+test("the plugin's archive has those licenses, and that of Node.js", async () => {
+  // A script that copies itself stands in for Node.js 26, which is a large download.
+  const folder = resolve(dist, "../node");
+  const node = join(folder, "bin/node");
+  mkdirSync(join(folder, "bin"), { recursive: true });
+  writeFileSync(join(folder, "LICENSE"), "");
+  writeFileSync(node, '#!/bin/sh\n[ -e kubectl-herald ] || cp "$0" kubectl-herald', {
+    mode: 0o755,
+  });
+  const useScript = `--import=data:text/javascript,process.execPath="${node}"`;
+
+  await run(process.execPath, [useScript, join(root, "scripts/plugin.ts"), folder]);
+  await run("sh", ["-c", "tar -xf kubectl-herald_*.tar.gz"], { cwd: folder });
+
+  const filesIn = (path: string): Set<string> =>
+    new Set(readdirSync(path, { recursive: true, encoding: "utf8" }));
+  const expected = filesIn(join(dist, "licenses/plugin")).add("LICENSE.node");
+  expect(filesIn(join(folder, "licenses"))).toEqual(expected);
 });
 
 for (const program of ["controller.mjs", "speaker.mjs"]) {
