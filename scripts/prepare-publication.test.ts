@@ -117,6 +117,12 @@ describe("after the command", () => {
     expect(guides.filter((page) => path.test(read(root, page)))).toEqual([]);
   });
 
+  test("a change of a setting needs no clone", () => {
+    const blocks = pageBlocks(read(root, "docs/guides/upgrade-and-uninstall.md"));
+    const command = blocks.find(({ headings }) => headings.includes("Change a setting"));
+    expect(command?.text).toContain("helm upgrade herald oci://ghcr.io/example-org/herald ");
+  });
+
   test("no other page asks users to build or push an image", () => {
     const building = PAGES.filter((page) => /docker login|make publish/.test(read(root, page)));
     expect(building.filter((page) => !page.includes("contributing/"))).toEqual([INSTALL]);

@@ -100,7 +100,7 @@ function withoutPools(namespace: string): Problem {
     message: `There is no IPAddressPool in the namespace ${namespace}, so Services get no address.`,
     nextStep:
       "Create an IPAddressPool with unused addresses from the subnet of your nodes, " +
-      "and an L2Advertisement. See examples/pool.yaml in Herald's repository.",
+      "and an L2Advertisement. See docs/guides/install.md#create-an-address-pool.",
   };
 }
 
