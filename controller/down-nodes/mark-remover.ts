@@ -170,7 +170,8 @@ export class MarkRemover {
     const hasFollowed = await slices.follow(ready, true);
     if (errors.length > 0) throw errors[0];
     if (!hasFollowed) return "retry";
-    return count.left === 0 ? "done" : { kind: "retryAfter", ms: RECHECK_MS };
+    // A pass visits a limited number of pods, so only one that finds no mark is the last.
+    return count.left + count.unmarked === 0 ? "done" : { kind: "retryAfter", ms: RECHECK_MS };
   }
 
   #logUnmarked(node: string, unmarked: number, processId: string | undefined): void {

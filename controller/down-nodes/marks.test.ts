@@ -5,6 +5,7 @@ import {
   daemonSets,
   type Endpoint,
   endpointSlices,
+  nodes,
   type Pod,
   pods,
   type Service,
@@ -102,6 +103,14 @@ function ofDaemonSet(uid: string, generation?: string): Step {
   };
 }
 
+function delayReads({ client, clock }: Cluster, ms: number): void {
+  const get = client.get.bind(client);
+  client.get = async (type, name) => {
+    await sleep(clock, ms);
+    return get(type, name);
+  };
+}
+
 async function outageAfter(...steps: Step[]): Promise<Cluster> {
   const cluster = clusterWith("a1", "b1");
   for (const step of steps) step(cluster);
@@ -187,13 +196,19 @@ describe("a pod", () => {
     expect(await cluster.serving()).toContain("a1");
   });
 
+  test("of a DaemonSet is marked after one slow read, not two", async () => {
+    const cluster = clusterWith("a1", "b1");
+    ofDaemonSet("current", "1")(cluster);
+    cluster.owners.set("a-x7k2p", cluster.owners.get("a1") ?? {});
+    cluster.setService("web", ["a-x7k2p", "b1"]);
+    delayReads(cluster, 500);
+    await cluster.powerOffA();
+    expect(await cluster.marked()).toEqual(["a-x7k2p"]);
+  });
+
   test("is left alone if the reports end while it's read", async () => {
     const cluster = clusterWith("a1", "b1");
-    const get = cluster.client.get.bind(cluster.client);
-    cluster.client.get = async (type, name) => {
-      await sleep(cluster.clock, 1_500);
-      return get(type, name);
-    };
+    delayReads(cluster, 1_500);
     await cluster.powerOffA();
     await recover(cluster);
     expect(cluster.events).toEqual([]);
@@ -277,6 +292,40 @@ describe("when the node is back", () => {
     step(cluster);
     await recover(cluster);
     expect(await cluster.serving()).toEqual(["b1"]);
+  });
+
+  test("a pod serves although the speaker answers at only one of the node's IPs", async () => {
+    const addresses = ["fd00::1", "a"].map((address) => ({ type: "InternalIP", address }));
+    const cluster = await outageAfter(({ client, silent }) => {
+      client.put(nodes, { metadata: { name: "a" }, status: { addresses } });
+      silent.add("fd00::1");
+    });
+    expect(await cluster.serving()).toEqual(["b1"]);
+    await recover(cluster);
+    expect(await cluster.serving()).toEqual(["a1", "b1"]);
+  });
+
+  test("a pod of a node that serves no metrics is left to the kubelet", async () => {
+    const cluster = clusterWith("a1", "b1");
+    cluster.silent.add("a");
+    await cluster.report({ b: ["a"], c: ["a"] });
+    await recover(cluster);
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
+
+  test("a pod that was deleted meanwhile causes no more requests", async () => {
+    const cluster = await outageAfter();
+    cluster.client.remove(pods, A1);
+    await recover(cluster);
+    expect(await cluster.laterRequests()).toBe(0);
+  });
+
+  test("all pods serve again, also if they need several passes", async () => {
+    const cluster = clusterWith("b1", ...Array.from({ length: 120 }, (_, index) => `a${index}`));
+    await cluster.powerOffA();
+    await cluster.clock.advance(2_000);
+    await recover(cluster);
+    expect(await cluster.marked()).toEqual([]);
   });
 
   test("a pod serves before the speakers have withdrawn their reports", async () => {
