@@ -7,6 +7,7 @@ import { load } from "js-yaml";
 export interface Schema {
   readonly type: string;
   readonly properties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: Schema;
   readonly required?: readonly string[];
   readonly items?: Schema;
   readonly enum?: readonly unknown[];

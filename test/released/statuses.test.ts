@@ -8,6 +8,7 @@ import type { CustomResource, Pod, Service } from "../../lib/kube/objects.ts";
 import type { ContestedService } from "../../lib/status/contested-services.ts";
 import { controllerSettingsOf } from "../../lib/status/controller-settings.ts";
 import { keyOfReport, refutedReportsOf } from "../../lib/status/down-nodes.ts";
+import { markingObstaclesOf } from "../../lib/status/marking-obstacles.ts";
 import { leaderStatus, routeStatus, sessionStatus } from "../../lib/status/parse-statuses.ts";
 import { type SpeakerStatus, speakerStatusOf } from "../../lib/status/speaker-status.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
@@ -39,7 +40,8 @@ function expectFits(value: unknown, schema: Schema | undefined, path: string): v
   if (typeof value !== "object" || value === null) return;
   for (const field of schema?.required ?? []) expect(value, path).toHaveProperty(field);
   for (const [key, inner] of Object.entries(value)) {
-    expectFits(inner, schema?.items ?? schema?.properties?.[key], `${path}.${key}`);
+    const ofInner = schema?.items ?? schema?.additionalProperties ?? schema?.properties?.[key];
+    expectFits(inner, ofInner, `${path}.${key}`);
   }
 }
 
@@ -84,6 +86,7 @@ test("reads a ServiceBGPStatus and a BGPSessionState of 0.1.0", () => {
     families: ["IPv4", "IPv6"],
     nextHops: { IPv4: "192.0.2.1" },
     prefixesSent: 2,
+    holdTimeSeconds: 90,
     bfd: "Up",
     reason: "WaitingForTurn",
     lastError: "An error",
@@ -125,6 +128,9 @@ test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
   });
   expect(refutedReportsOf([state]).map(keyOfReport)).toEqual([
     keyOfReport({ node: "node2", reporter: "node1", since }),
+  ]);
+  expect([...markingObstaclesOf([state])]).toEqual([
+    ["controller-x7k2p", { message: "A cause", nextStep: "A step" }],
   ]);
   expect(state.status).toMatchObject({ contestedServices: [contested] });
   expect(sample("ipaddresspool").status).toMatchObject({ conditions: [{ type: VALID }] });

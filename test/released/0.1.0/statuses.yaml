@@ -31,6 +31,7 @@ bgpsessionstate:
   bgpStatus: Established
   bfdStatus: Up
   since: "2026-01-01T00:00:00Z"
+  holdTimeSeconds: 90
   prefixesSent: 2
   reason: WaitingForTurn
   lastError: An error
@@ -63,6 +64,7 @@ configurationstate:
   settings: { loadBalancerClass: example.com/herald, chartWarnings: A warning }
   contestedServices:
     - { service: default/web, reason: StatusContested, at: "2026-01-01T00:00:00Z" }
+  markingObstacles: { controller-x7k2p: { message: A cause, nextStep: A step } }
   refutedReports: [{ node: node2, reporter: node1, since: "2026-01-01T00:00:00Z" }]
   conditions:
     - type: poolReconcilerValid
