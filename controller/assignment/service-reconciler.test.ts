@@ -128,6 +128,21 @@ test("a second grace period is as long as the first", async () => {
   }
 });
 
+test("a Service stops reporting a conflict soon after the other one has given way", async () => {
+  const world = oneAddress();
+  world.service("a", sharing(80));
+  world.service("b", sharing(81));
+  await world.lead();
+  for (const [name, port] of [
+    ["a", 81],
+    ["b", 82],
+  ] as const) {
+    world.change(name, ({ spec }) => Object.assign(spec, sharing(port).spec));
+    await world.settle(6_000);
+  }
+  expect(world.condition("a")).toBe("True Assigned");
+});
+
 test("constant edits of one Service don't hold up the request of another", async () => {
   const world = oneAddress("a", "b");
   world.pool("p", ["10.0.0.1-10.0.0.9"]);

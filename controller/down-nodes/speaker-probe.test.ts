@@ -1,9 +1,18 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import https from "node:https";
+import type { AddressInfo, Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { issueCertificate } from "../../lib/server/certificates.ts";
 import { askByHttp } from "./speaker-probe.ts";
+
+/** Returns the port. */
+async function listen(server: Server): Promise<number> {
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
 
 test.each([
   ["the ID of a speaker", 200, "1234\n", "1234"],
@@ -12,9 +21,7 @@ test.each([
 ])("returns %s", async (_, code, body, expected) => {
   const clock = new FakeClock();
   const server = createServer((_request, response) => response.writeHead(code).end(body));
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo;
+  const port = await listen(server);
   expect(await askByHttp("127.0.0.1", { port, scheme: "HTTP" }, clock)).toBe(expected);
   expect(await askByHttp("127.0.0.1", { port, scheme: "HTTPS" }, clock)).toBeUndefined();
 });
@@ -24,8 +31,14 @@ test("waits for a busy speaker once it has accepted the connection", async () =>
   const server = createServer((_request, response) => {
     void clock.advance(1_000).then(() => response.end("1234"));
   });
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo;
+  const port = await listen(server);
   expect(await askByHttp("127.0.0.1", { port, scheme: "HTTP" }, clock)).toBe("1234");
+});
+
+test("accepts a speaker's self-signed certificate", async () => {
+  const issued = await issueCertificate({ names: ["speaker"], wallMs: 0, days: 1 });
+  const keys = { cert: issued.certificatePem, key: issued.privateKeyPem };
+  const server = https.createServer(keys, (_request, response) => response.end("1234"));
+  const port = await listen(server);
+  expect(await askByHttp("127.0.0.1", { port, scheme: "HTTPS" }, new FakeClock())).toBe("1234");
 });

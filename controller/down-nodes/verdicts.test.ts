@@ -203,3 +203,13 @@ describe("a report", () => {
     expect([await cluster.marked(), cluster.warnings]).toEqual([["a1"], []]);
   });
 });
+
+test("a controller that has stopped leaves the marks to the next one", async () => {
+  const cluster = new Cluster();
+  cluster.setService("web", ["a1", "b1"]);
+  const stop = cluster.start();
+  await cluster.powerOffA();
+  await stop();
+  cluster.silent.clear();
+  expect(await cluster.laterRequests()).toBe(0);
+});

@@ -23,7 +23,7 @@ const V4 = "10.0.0.1-10.0.0.9";
 const V6 = "fd00::1-fd00::9";
 const MANUAL = { autoAssign: false };
 
-type Step = (world: World) => void;
+type Step = (world: World) => unknown;
 type ServiceOptions = NonNullable<Parameters<World["service"]>[1]>;
 /** By Service: its addresses, and the reason of its condition unless that is `Assigned`. */
 type Outcome = Readonly<Record<string, string>>;
@@ -86,6 +86,9 @@ function team(name: string): Step {
   const metadata = { name: "default", labels: { team: name } };
   return (world) => world.client.put(namespaces, { metadata });
 }
+
+/** Longer than the quiet period after a change. */
+const pause: Step = (world) => world.settle(2_000);
 
 const FOR_RED = { serviceAllocation: { namespaceSelectors: [{ matchLabels: { team: "red" } }] } };
 
@@ -224,10 +227,10 @@ const CASES: Readonly<Record<string, Case>> = {
     soon: { a: "10.0.0.1,fd00::1 RequestRefused" },
     later: { a: "PoolHasNoSuchFamily" },
   },
-  "PreferDualStack keeps the other address, without a complaint": {
+  "PreferDualStack keeps one address if its pool loses the other family": {
     given: [service("a", { spec: PREFER })],
     when: [pool("p", [V4])],
-    soon: {},
+    soon: { a: "10.0.0.1,fd00::1 RequestRefused" },
     later: { a: "10.0.0.1" },
   },
   "PreferDualStack gets its second address when one is released": {
@@ -304,6 +307,18 @@ const CASES: Readonly<Record<string, Case>> = {
     given: ["a", "b"].map((name) => service(name, { spec: { externalIPs: ["10.0.0.1"] } })),
     soon: { a: "10.0.0.2", b: "10.0.0.3" },
   },
+  "an external IP stays in use while one of two Services has it": {
+    given: [uses("10.0.0.1"), service("b", { spec: { externalIPs: ["10.0.0.1"] } })],
+    when: [drop("b"), service("a")],
+    soon: { a: "10.0.0.2" },
+  },
+  "an address stays requested while one of two Services waits for it": {
+    given: ["b", "c"].map((name) =>
+      service(name, { annotations: { [IPS]: "10.0.0.1", [POOL]: "later" } }),
+    ),
+    when: [drop("b"), service("a")],
+    soon: { a: "10.0.0.2" },
+  },
   "a dual-stack Service prefers a pool in which neither address is an external IP": {
     given: [
       pool("p", [V4, "fd00::1/128"]),
@@ -357,6 +372,26 @@ const CASES: Readonly<Record<string, Case>> = {
     when: ["a", "b"].map((name) => edit(name, { annotations: { [KEY]: "new" } })),
     soon: { a: "10.0.0.1", b: "10.0.0.1" },
   },
+  "a Service that changes its policy moves, also if the other one changes its port": {
+    given: [service("a", shares(80)), service("b", shares(81))],
+    when: [edit("a", { spec: local({ app: "a" }) }), edit("b", shares(82))],
+    soon: { a: "10.0.0.1 RequestRefused" },
+    later: { a: "10.0.0.2", b: "10.0.0.1" },
+  },
+  "a Service with other pods moves when it no longer requests the shared address": {
+    given: [service("b", shares(81))],
+    when: [
+      service("a", shares(80, { ...local({ app: "a" }), loadBalancerIP: "10.0.0.1" })),
+      edit("a", { spec: { loadBalancerIP: "" } }),
+    ],
+    soon: { a: "10.0.0.1 RequestRefused" },
+    later: { a: "10.0.0.2", b: "10.0.0.1" },
+  },
+  "a Service that removes its sharing key gets no company": {
+    given: [service("a", shares(80))],
+    when: [edit("a", { annotations: { [KEY]: "" } }), pause, service("b", shares(81))],
+    soon: { a: "10.0.0.1", b: "10.0.0.2" },
+  },
   "a waiting Service joins an address when its holder starts to share": {
     given: [pool("p", ["10.0.0.1/32"]), service("a"), service("b", shares(81))],
     when: [edit("a", shares(80))],
@@ -379,7 +414,7 @@ test.each(Object.entries(CASES))("%s", async (_, { given, when = [], soon, later
   await world.settle(5_000);
 
   for (const step of when) {
-    step(world);
+    await step(world);
     await world.settle(4);
   }
   await world.settle(5_000);

@@ -74,3 +74,15 @@ test("a message that is still true isn't rewritten when other Services come and 
     ...["waiting", "waiting-too"].map((name) => world.get(name).metadata.resourceVersion),
   ]).toEqual(["10.1.0.3", ...before]);
 });
+
+test.each([
+  ["no pool", undefined, /no IPAddressPool yet/],
+  ["an invalid pool", "x", /Correct pool "p"/],
+  ["a manual pool", "10.0.0.1/32", /autoAssign/],
+])("with %s, says what a Service needs for an address", async (_, range, advice) => {
+  const world = new World();
+  if (range !== undefined) world.pool("p", [range], { autoAssign: false });
+  world.service("s");
+  await world.lead();
+  expect(message(world, "s")).toMatch(advice);
+});

@@ -51,7 +51,7 @@ function compareMoves(a: Standing, b: Standing): number {
   return trueFirst(a.isLeader, b.isLeader) || trueLast(a.isOutdated, b.isOutdated);
 }
 
-function trueFirst(a = false, b = false): number {
+function trueFirst(a: boolean, b: boolean): number {
   return Number(b) - Number(a);
 }
 
