@@ -66,6 +66,17 @@ describe("a controller that starts", () => {
     expect([world.ip("a"), world.ip("b")]).toEqual([IP, IP]);
   });
 
+  test("gives a grace period to a sharing key that was removed in its absence", async () => {
+    const world = oneAddress();
+    world.service("a", sharing(80));
+    world.service("b", sharing(81));
+    await (await world.lead()).stop();
+    world.change("b", ({ metadata }) => Object.assign(metadata.annotations ?? {}, { [KEY]: "" }));
+    await world.lead();
+    await world.settle(5_000);
+    expect([world.ip("a"), world.ip("b")]).toEqual([IP, IP]);
+  });
+
   test("lets Services share an address that one of another class has copied", async () => {
     const world = oneAddress();
     world.service("a", { ...sharing(80), ingress: [IP] });

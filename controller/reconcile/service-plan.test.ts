@@ -1,7 +1,10 @@
 /** The events and the patch of one Service. controller/scenarios/ tests which addresses it gets. */
 import { expect, test } from "vitest";
 import type { Service } from "../../lib/kube/objects.ts";
-import { oneAddress } from "../scenarios/world-fake.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { Allocator } from "../allocator/allocator.ts";
+import { ANNOTATION, oneAddress } from "../scenarios/world-fake.ts";
+import { planService } from "./service-plan.ts";
 import { forAnyVersion } from "./service-status.ts";
 
 test("an event names the second address of a Service when it arrives", async () => {
@@ -50,4 +53,40 @@ test("the removal of an intruder's address can't hit a new Service of the same n
   const intruder: Service = { metadata: { name: "a", uid: "old" }, spec: {} };
   const patch = forAnyVersion({ metadata: { resourceVersion: "1" }, status: {} }, intruder);
   expect(patch.metadata).toEqual({ uid: "old" });
+});
+
+function plan(service: Service, allocator = new Allocator()): ReturnType<typeof planService> {
+  return planService(service, {
+    allocator,
+    lbClass: undefined,
+    now: "",
+    namespaceLabels: {},
+    isInGracePeriod: false,
+  });
+}
+
+test.each(["LoadBalancer", "ClusterIP"] as const)(
+  "no other Service gets an address until it has left the status of a %s",
+  (type) => {
+    const world = oneAddress();
+    world.service("a", { spec: { type }, ingress: ["10.0.0.1"] });
+    const allocator = new Allocator();
+    plan(world.get("a"), allocator);
+    expect(allocator.occupantsOf(parseIpAddress("10.0.0.1"))).toEqual(["default/a"]);
+  },
+);
+
+test("a Service of another class gets no patch and no event", () => {
+  const spec = { type: "LoadBalancer", loadBalancerClass: "other" } as const;
+  expect(plan({ metadata: { name: "a" }, spec })).toEqual({ events: [] });
+});
+
+test("a refusal gets one event, although the status needs another correction", async () => {
+  const world = oneAddress();
+  world.service("a", { annotations: { "metallb.io/address-pool": "missing" } });
+  expect(plan(world.get("a")).events).toMatchObject([{ reason: "AllocationFailed" }]);
+  await world.lead();
+  const service = world.get("a");
+  Object.assign(service.metadata.annotations ?? {}, { [ANNOTATION]: "p" });
+  expect(plan(service)).toMatchObject({ patch: {}, events: [] });
 });

@@ -232,6 +232,7 @@ const CASES: Readonly<Record<string, Case>> = {
     when: [pool("p", [V4])],
     soon: { a: "10.0.0.1,fd00::1 RequestRefused" },
     later: { a: "10.0.0.1" },
+    warnings: ["AllocationFailed", "ClearAssignment"],
   },
   "PreferDualStack gets its second address when one is released": {
     given: [
@@ -391,6 +392,35 @@ const CASES: Readonly<Record<string, Case>> = {
     given: [service("a", shares(80))],
     when: [edit("a", { annotations: { [KEY]: "" } }), pause, service("b", shares(81))],
     soon: { a: "10.0.0.1", b: "10.0.0.2" },
+  },
+  "the first Service on an address isn't blamed when the second changes its key": {
+    given: [service("a", shares(80)), service("b", shares(81))],
+    when: [edit("b", { annotations: { [KEY]: "new" } }), pause, edit("a", shares(82))],
+    soon: { a: "10.0.0.1" },
+    later: { a: "10.0.0.1", b: "10.0.0.2" },
+    warnings: [],
+  },
+  "the first Service on an address isn't blamed when the second changes its policy": {
+    given: [service("a", shares(80)), service("b", shares(81))],
+    when: [edit("b", { spec: local({ app: "b" }) }), pause, edit("a", shares(82))],
+    soon: { a: "10.0.0.1" },
+    later: { a: "10.0.0.1", b: "10.0.0.2" },
+    warnings: [],
+  },
+  "a released port goes to the Service that waits for it, and not to a new one": {
+    given: [service("a", shares(80)), service("b", shares(81))],
+    when: [
+      edit("a", { spec: { ports: [{ port: 80 }, { port: 81 }] } }),
+      pause,
+      edit("b", { annotations: { [POOL]: "p" } }),
+      drop("b"),
+      service("c", shares(81)),
+    ],
+    soon: { a: "10.0.0.1", c: "10.0.0.2" },
+  },
+  "a Local Service without a selector shares with one that has the policy Cluster": {
+    given: [service("a", shares(80)), service("b", shares(81, local({})))],
+    soon: { b: "10.0.0.1" },
   },
   "a waiting Service joins an address when its holder starts to share": {
     given: [pool("p", ["10.0.0.1/32"]), service("a"), service("b", shares(81))],
