@@ -33,6 +33,7 @@ export type Metric = keyof typeof METRICS;
 export type Report = (metric: Metric, value: number) => void;
 
 const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
+  "All are ready": ["start"],
   "Time to settle": ["settle"],
   "A node dies": ["failover"],
   "A quarter dies": ["quarter"],

@@ -91,6 +91,8 @@ async function watch(fleet: Fleet, metric: "settle" | "recover", report: Report)
   await sleep(WATCH_MS / 2);
   report("cpu", (100 * (cpuSeconds() - before)) / pids.length / (WATCH_MS / 2000));
   report("memory", median(pids.map((pid) => memoryOf(pid).rss)));
+  const hasLeaders = (await fleet.vips()).every((vip) => fleet.client.cache.has(vip));
+  assert.ok(hasLeaders, "a VIP has never had a leader");
   report(metric, secondsToLastMove(fleet, beginMs));
   return fleet.falseFailovers(beginMs + SETTLE_MS).length;
 }

@@ -8,12 +8,12 @@ const SATURATED: Turns = [6_000, 0, 10];
 
 test.each<[string, Turns[], number]>([
   ["on an idle speaker", [[1_000, 299, 1]], 1],
-  ["on one that is busy a fifth of the time", [[1_000, 40, 10]], 1],
+  ["on one that is busy 4% of the time", [[1_000, 240, 10]], 1],
   ["after a burst of half a second", [[50, 0, 10]], 1],
   ["after a pause of a minute", [[1, 0, 60_000]], 1],
   ["on one that is always busy", [SATURATED], MAX_SLOWDOWN],
   ["on one whose turns each take a second", [[4, 0, 1_000]], MAX_SLOWDOWN],
-  ["four seconds after an overload", [SATURATED, [8, 499, 1]], 1],
+  ["five seconds after an overload", [SATURATED, [10, 499, 1]], 1],
 ])("the length of a timer %s", (_, history, slowdown) => {
   const clock = new ElectionClock();
   let now = 0;

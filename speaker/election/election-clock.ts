@@ -5,17 +5,20 @@
  * Probes, retries, and takeovers all begin with a timer, and each makes work for other speakers. On
  * the real clock, late answers cause more of them, and those cause more late answers. On this
  * clock, an overloaded speaker sends less, and gives the others more time to answer.
+ *
+ * The load is the time that the election's timeouts take. Reading packets doesn't count, or else
+ * any host could delay a failover with a flood.
  */
 
 import type { Instant } from "../state-machine/machine.ts";
 import { MAX_SLOWDOWN } from "./timing.ts";
 
-/** The share of its time that a speaker can spend on the election without being overloaded. */
-const SUSTAINABLE_LOAD = 0.25;
+/** The share of its time that a speaker can spend on timeouts without being overloaded. */
+const SUSTAINABLE_LOAD = 0.05;
 /** This much work above that share slows nothing down. A failover of many VIPs fits into it. */
 const BURST_MS = 500;
 /** Beyond the burst, this much work adds 1 to the slowdown. */
-const STEP_MS = 100;
+const STEP_MS = 25;
 const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
 
 /** In all methods, `now` is the real time. */
@@ -42,7 +45,7 @@ export class ElectionClock {
     return (deadline - this.read(now)) * this.#slowdown;
   }
 
-  /** Ends a turn of the packet thread that has worked for the election for `busyMs`. */
+  /** Ends a turn of the packet thread, in which the election's timeout has taken `busyMs`. */
   endTurn(busyMs: number, now: Instant): void {
     const passedMs = now - this.#real;
     this.#lostMs += passedMs - passedMs / this.#slowdown;

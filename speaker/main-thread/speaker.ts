@@ -91,6 +91,13 @@ export class Speaker {
       sleep(this.#options.clock, LEADERS_WITHIN_MS, signal),
     ]);
     if (signal.aborted) return;
+    if (speakerPods?.isSynced === false) {
+      this.#options.log.warn("peersUnknown", {
+        msg:
+          "The API server hasn't listed the other speakers' pods for a minute, so this speaker " +
+          "starts without them, and failovers are slower. Check the API server",
+      });
+    }
     configReconciler.reconcile();
     tableReconciler.start();
     void this.#startWriting();

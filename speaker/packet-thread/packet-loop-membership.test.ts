@@ -417,25 +417,28 @@ describe("while datagrams wait", () => {
   });
 });
 
-describe("while datagrams take all of the speaker's time", () => {
-  /** Returns how much of the election's time has passed in that minute. */
-  function readForAMinute(...outputs: readonly ElectionOutput[]): number {
+describe("a speaker that is busy for a minute", () => {
+  /** Returns how much of the election's time has passed. */
+  function beBusyWith(work: () => void): number {
     const handle = elector.handle.bind(elector);
     elector.handle = (input, at) => {
       now += 50;
       return handle(input, at);
     };
-    for (let turn = 0; turn < 1_200; turn++) conclude(...outputs);
+    for (let turn = 0; turn < 1_200; turn++) {
+      work();
+      loop.turn();
+    }
     return elector.lastInputAt;
   }
 
-  test("those of its peers slow the election down, and it warns once", () => {
-    expect(readForAMinute()).toBeLessThan(10_000);
+  test("with its own timeouts slows the election down, and warns once", () => {
+    expect(beBusyWith(() => (elector.deadline = 0))).toBeLessThan(10_000);
     expect(posted).toMatchObject([{ kind: "warning", event: "overloaded" }]);
   });
 
-  test("those without the key don't", () => {
-    expect(readForAMinute({ kind: "dropped", reason: "otherKey" })).toBeGreaterThan(59_000);
+  test("with a flood of replayed messages doesn't", () => {
+    expect(beBusyWith(() => electionIo.waiting.push(datagram()))).toBeGreaterThan(59_000);
     expect(posted).toEqual([]);
   });
 });

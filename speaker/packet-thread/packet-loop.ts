@@ -68,8 +68,8 @@ export class PacketLoop {
   #wakeAt: Instant = 0;
   /** How long the last turn worked. */
   #lastTurnMs = 0;
-  /** This turn has worked for the election. Other turns don't count as overload. */
-  #isElectionTurn = false;
+  /** How long the election's timeout has taken in this turn. */
+  #timeoutMs = 0;
   #droppedDatagrams = 0;
   #stopBy: Instant | undefined;
   #stopped = false;
@@ -171,8 +171,8 @@ export class PacketLoop {
   #endTurn(begin: Instant, now: Instant): void {
     const wasReported = this.#electionClock.lostMs >= REPORT_OVERLOAD_MS;
     this.#lastTurnMs = now - begin;
-    this.#electionClock.endTurn(this.#isElectionTurn ? this.#lastTurnMs : 0, now);
-    this.#isElectionTurn = false;
+    this.#electionClock.endTurn(this.#timeoutMs, now);
+    this.#timeoutMs = 0;
     if (wasReported || this.#electionClock.lostMs < REPORT_OVERLOAD_MS) return;
     const msg =
       "This speaker has too little CPU time, so it has slowed down the leader election, " +
@@ -214,8 +214,10 @@ export class PacketLoop {
     // Datagrams without the key must not delay a failover, and nothing may delay a shutdown.
     const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
     const mayWait = hasMessages && this.#stopBy === undefined;
-    if (this.#catchUp.defersTimeout(mayWait, this.#system.clock.now())) return;
+    const begin = this.#system.clock.now();
+    if (this.#catchUp.defersTimeout(mayWait, begin)) return;
     this.#elect([{ kind: "timeout" }]);
+    this.#timeoutMs = this.#system.clock.now() - begin;
   }
 
   /** Reads messages for at most TABLE_BUDGET_MS. */
@@ -308,7 +310,6 @@ export class PacketLoop {
       inputs = inputs.flatMap((input) => {
         const now = this.#electionClock.read(this.#system.clock.now());
         const outputs = this.#elector.handle(input, now);
-        this.#isElectionTurn ||= isCausedBySpeaker(input, outputs);
         return outputs.flatMap((output) => this.#perform(output));
       });
     }
@@ -365,11 +366,4 @@ export class PacketLoop {
         return electionIo?.perform(output, clock.now()) ?? [];
     }
   }
-}
-
-/** Only the speakers' own work slows the election down, so that no flood can delay a failover. */
-function isCausedBySpeaker(input: ElectionInput, outputs: readonly ElectionOutput[]): boolean {
-  if (input.kind === "datagram") return outputs.every(({ kind }) => kind !== "dropped");
-  if (input.kind === "reply") return input.leader !== undefined;
-  return input.kind === "timeout";
 }
