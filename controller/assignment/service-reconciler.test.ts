@@ -3,7 +3,8 @@ import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { type KubeObject, nodes } from "../../lib/kube/objects.ts";
 import { LateClient } from "../scenarios/late-client-fake.ts";
-import { oneAddress, type World } from "../scenarios/world-fake.ts";
+import { ANNOTATION, oneAddress, type World } from "../scenarios/world-fake.ts";
+import { MAX_WRITES } from "./write-limit.ts";
 
 const IP = "10.0.0.1";
 const KEY = "metallb.io/allow-shared-ip";
@@ -261,4 +262,61 @@ test("the time of an assignment counts from the first change, in seconds", async
   client.release();
   await world.settle();
   expect(await world.metrics.registry.metrics()).toMatch(/^herald_assignment_seconds_sum 3\b/m);
+});
+
+test("the log has each configuration, its errors, and each assignment", async () => {
+  const world = oneAddress("a");
+  await world.lead();
+  world.pool("p", ["x"]);
+  await world.settle();
+  expect(world.logged).toMatchObject([
+    { event: "configurationLoaded", pools: ["p"] },
+    { event: "serviceUpdated", addresses: [IP], reasons: ["IPAllocated"] },
+    { event: "configurationRefused" },
+  ]);
+});
+
+test("less urgent work waits while many Services wait for their turn", async () => {
+  const world = oneAddress(...Array.from({ length: 40 }, (_, index) => `s${index}`));
+  const client = new LateClient(world.client);
+  client.hold("change");
+  const controller = await world.lead({ client });
+  expect(controller.isBusy).toBe(true);
+  client.release();
+  await world.settle();
+  expect(controller.isBusy).toBe(false);
+});
+
+test("a Service that is created again and again gets its address at once each time", async () => {
+  const world = oneAddress();
+  await world.lead();
+  for (let turn = 0; turn <= MAX_WRITES; turn++) {
+    world.service("a");
+    await world.settle(100);
+    expect(world.ip("a")).toBe(IP);
+    world.drop("a");
+  }
+});
+
+test("a running controller adopts no address that another program writes", async () => {
+  const world = oneAddress("a", "waiting");
+  world.pool("manual", ["10.1.0.1-10.1.0.2"], { autoAssign: false });
+  await world.lead();
+  world.service("new", { ingress: ["10.1.0.1"] });
+  world.change("waiting", (service) => {
+    service.metadata.annotations = { [ANNOTATION]: "manual" };
+    service.status = { loadBalancer: { ingress: [{ ip: "10.1.0.2" }] } };
+  });
+  await world.settle(5_000);
+  expect([world.ip("new"), world.ip("waiting")]).toEqual([undefined, undefined]);
+});
+
+test("of waiting Services of the same age, the first by name is next", async () => {
+  const world = oneAddress("holder");
+  await world.lead();
+  for (const name of ["b", "a", "c"]) world.service(name, { created: 1 });
+  await world.settle();
+  world.drop("holder");
+  await world.settle();
+  expect(world.ip("a")).toBe(IP);
 });

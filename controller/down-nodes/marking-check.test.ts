@@ -152,6 +152,7 @@ test.each<[string, Setup, RegExp]>([
 test.each<[string, Setup]>([
   ["there is one node", { size: 1 }],
   ["there are two nodes", { size: 2 }],
+  ["only the controller's own node is closed", { speakers: [2, 3], closed: [1] }],
   ["enough other nodes accept", { size: 5, closed: [2, 3] }],
   ["one of four nodes isn't ready", { size: 4, notReady: [2], withoutAddress: [2] }],
   ["the silent node is down", { closed: [3], statuses: [reportsDown("node1", "node3")] }],

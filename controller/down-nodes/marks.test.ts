@@ -233,6 +233,7 @@ describe("a pod", () => {
 
   test.each<[string, Step, RegExp]>([
     ["its clients are bound to it", spec({ sessionAffinity: "ClientIP" }), /bind .*default\/web$/],
+    ["RBAC hides its node's Lease", fails("get", "leases", 403), /nodeLeases/],
     ["RBAC forbids its mark", fails("patch", "pods", 403), /keep failing/],
     ["RBAC forbids changes of its slice", fails("patch", "endpointslices", 403), /endpointslices/],
     ["its slice can't be written", fails("patch", "endpointslices", 500), /keep failing/],
@@ -328,6 +329,13 @@ describe("when the node is back", () => {
     expect(await cluster.marked()).toEqual([]);
   });
 
+  test("a pod returns to a slice that keeps changing for a while", async () => {
+    const cluster = await outageAfter();
+    fails("patch", "endpointslices", 409, 4)(cluster);
+    await recover(cluster, 10_000);
+    expect(await cluster.serving()).toEqual(["a1", "b1"]);
+  });
+
   test("a pod serves before the speakers have withdrawn their reports", async () => {
     const cluster = await outageAfter();
     cluster.silent.clear();
@@ -357,6 +365,15 @@ describe("a Service that loses its last other pod", () => {
     );
     await cluster.setReady("b1", false);
     expect(await cluster.marked()).toEqual([]);
+  });
+
+  test("loses the pod again with a new survivor, whatever the order of conditions", async () => {
+    const cluster = await outageAfter(
+      pod(({ status }) => status?.conditions?.unshift({ type: "Initialized", status: "True" })),
+    );
+    await cluster.setReady("b1", false);
+    await cluster.setReady("b1", true);
+    expect(await cluster.serving()).toEqual(["b1"]);
   });
 
   test("gets back a pod that an earlier controller has marked", async () => {

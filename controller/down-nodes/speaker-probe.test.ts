@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import https from "node:https";
-import type { AddressInfo, Server } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { type AddressInfo, type Server, Socket } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { issueCertificate } from "../../lib/server/certificates.ts";
 import { askByHttp } from "./speaker-probe.ts";
@@ -41,4 +41,16 @@ test("accepts a speaker's self-signed certificate", async () => {
   const server = https.createServer(keys, (_request, response) => response.end("1234"));
   const port = await listen(server);
   expect(await askByHttp("127.0.0.1", { port, scheme: "HTTPS" }, new FakeClock())).toBe("1234");
+});
+
+test("gives up on a lost SYN long before the kernel would repeat it", async () => {
+  const connect = vi.spyOn(Socket.prototype, "connect").mockImplementation(function (this: Socket) {
+    return Object.assign(this, { connecting: true });
+  });
+  onTestFinished(() => connect.mockRestore());
+  const clock = new FakeClock();
+  const onResult = vi.fn();
+  void askByHttp("127.0.0.1", { port: 1, scheme: "HTTP" }, clock).then(onResult);
+  await clock.advance(200);
+  expect(onResult).toHaveBeenCalledWith(undefined);
 });

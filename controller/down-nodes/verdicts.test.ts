@@ -213,3 +213,23 @@ test("a controller that has stopped leaves the marks to the next one", async () 
   cluster.silent.clear();
   expect(await cluster.laterRequests()).toBe(0);
 });
+
+test("a stale report doesn't delay the marks when a node stops answering", async () => {
+  const cluster = await after({ silent: "", reports: { b: ["a"], c: ["a"], gone: ["b"] } });
+  cluster.silent.add("a");
+  await cluster.clock.advance(3_000);
+  expect(await cluster.marked()).toEqual(["a1"]);
+  expect(cluster.warnings).toHaveLength(1);
+});
+
+test.each([
+  ["still answers", "", 0],
+  ["is down", "a", 13],
+])("a node that %s costs few lists of all Services", async (_, silent, limit) => {
+  const cluster = await after({ silent });
+  cluster.setService("single", ["a2"]);
+  cluster.client.calls.length = 0;
+  await cluster.clock.advance(10_000);
+  const lists = cluster.client.calls.filter(({ plural }) => plural === "services");
+  expect(lists.length).toBeLessThanOrEqual(limit);
+});

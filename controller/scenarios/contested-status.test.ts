@@ -141,3 +141,15 @@ test("doesn't advise adding the node's IP to a pool when ServiceLB has written i
   expect(events).toMatch(/192\.168\.0\.7 is an address of Node node1.*ServiceLB/);
   expect(events).not.toContain("to a pool");
 });
+
+test("a brief contest has brief pauses, however long the controller has run", async () => {
+  const world = oneAddress();
+  let isAtWork = true;
+  await world.lead({ client: rival(world, () => isAtWork) });
+  await world.settle(600_000);
+  world.service("a");
+  await world.settle(15_000);
+  isAtWork = false;
+  await world.settle(10_000);
+  expect(world.ip("a")).toBe("10.0.0.1");
+});

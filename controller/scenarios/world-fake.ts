@@ -34,6 +34,8 @@ export class World {
   readonly metrics = createSharedMetrics();
   /** The events that the controllers have logged as warnings. */
   readonly warnings: string[] = [];
+  /** The other lines of their logs: each event, with its fields. */
+  readonly logged: Record<string, unknown>[] = [];
   #controllers: Controller[] = [];
   #seed = 1;
   #age = 0;
@@ -55,11 +57,18 @@ export class World {
       log: silentLogger,
       component: "metallb-controller",
     });
+    const note = (event: string, fields?: object): void =>
+      void this.logged.push({ event, ...fields });
     const controller = new Controller({
       client,
       clock,
       random,
-      log: { ...silentLogger, warn: (event) => void this.warnings.push(event) },
+      log: {
+        ...silentLogger,
+        info: note,
+        error: note,
+        warn: (event) => void this.warnings.push(event),
+      },
       recorder,
       metrics,
       namespace: NAMESPACE,

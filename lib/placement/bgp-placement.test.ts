@@ -23,7 +23,7 @@ function served(name: string, pods: string, fields: Partial<ServiceInfo> = {}): 
 
 /** By prefix. */
 function routesOf(
-  from: NodeInfo,
+  from: NodeInfo & { readonly isUnfit?: boolean },
   services: readonly ServedService[],
   spec: object = {},
   addresses = ["10.0.0.0/24"],
@@ -33,6 +33,7 @@ function routesOf(
     config: parseConfig({ pools, l2Advertisements: [] }).config,
     bgp: parseBgp({ pools, advertisements: [{ metadata: { name: "ad" }, spec }] }, [{}]).config,
     node: from,
+    isUnfit: from.isUnfit ?? false,
     options: { node: from.name, ignoreExcludeLb: false, loadBalancerClass: undefined },
   };
   const all = services.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
@@ -103,6 +104,15 @@ describe("on a shared IP", () => {
       }
     },
   );
+
+  test("routers prefer the better tier, and within it a node that can forward", () => {
+    const paths = ["b", "a"].flatMap((name) =>
+      [false, true].map(
+        (isUnfit) => routesOf({ ...node(name), isUnfit }, apart)[HOST]?.asPathPrepend ?? 0,
+      ),
+    );
+    expect(paths).toEqual([...new Set(paths)].toSorted((x, y) => x - y));
+  });
 
   test("a backup route loses against a low localPref, too", () => {
     expect(routesOf(node("a"), apart, { localPref: 2 })[HOST]?.localPref).toBe(1);
