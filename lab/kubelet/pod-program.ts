@@ -232,7 +232,9 @@ export class PodProgram {
 /** The start of a command that sees its node's uptime, if the kernel has time_namespaces(7). */
 function withUptimeSince(bootedAt: number | undefined): string[] {
   if (bootedAt === undefined || !existsSync("/proc/self/ns/time")) return [];
-  return ["unshare", "--time", `--boottime=-${Math.floor(bootedAt)}`];
+  // On older kernels, exec doesn't enter the namespace, and the program couldn't start a thread.
+  const enter = ["nsenter", "--time=/proc/self/ns/time_for_children"];
+  return ["unshare", "--time", `--boottime=-${Math.floor(bootedAt)}`, ...enter];
 }
 
 /**
