@@ -100,6 +100,7 @@ describe("a node that advertised a route, and has been down for 3 s", () => {
   test.each([
     ["the hold time is over", { holdTime: "3s" }, {}, {}],
     ["BFD is up", bfd, { bfdStatus: "Up" }, {}],
+    ["it has BFD with a router of its own", { ...bfd, peerAddress: "10.0.0.253" }, {}, {}],
     ["the router accepts no session", {}, { bgpStatus: "Idle" }, {}],
     ["it has shut down gracefully", {}, {}, { pods }],
   ])("is a warning if %s", (_, peer, status, objects) => {

@@ -48,13 +48,13 @@ export function staleRoutesOf(
 /**
  * For how many seconds this router keeps the routes of a silent node. Undefined if it has no
  * routes, or notices at once. That node's BGPSessionStates are deleted, so those of the others must
- * tell.
+ * tell, or else the BGPPeer.
  */
 function holdTimeOf(peer: BgpPeer, sessions: readonly SessionStatus[]): number | undefined {
   const known = sessions.filter(
     (each) => each.peer === describePeer(peer) && each.state !== "Unknown",
   );
-  if (known.length === 0) return peer.holdTimeSeconds;
+  if (known.length === 0) return peer.bfdProfile === undefined ? peer.holdTimeSeconds : undefined;
 
   const slow = known
     .filter(({ state }) => state === "Established")
