@@ -7,6 +7,7 @@
  */
 import { matchesAny } from "../../config/label-selector.ts";
 import { familyOf, type IpFamily } from "../../net/ip-address.ts";
+import { announcementsOf, routesTo } from "../../placement/bgp-routes.ts";
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { RouteStatus, SessionStatus } from "../../status/parse-statuses.ts";
 import type { SessionReason } from "../../status/session-reason.ts";
@@ -14,7 +15,7 @@ import { seeTroubleshooting } from "../../status/troubleshooting.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { countOf, listOf } from "../wording.ts";
 import { type Unreachable, unreachable, unreported } from "./result.ts";
-import { addressesOf } from "./service-state.ts";
+import { addressesOf, type ServiceState } from "./service-state.ts";
 
 type Route = Pick<RouteStatus, "node" | "peers">;
 
@@ -94,14 +95,14 @@ export function explainUnsent(
 /** Why these nodes, which are eligible for BGP, plan no route to the Service. */
 export function explainUnplanned(
   nodes: readonly string[],
-  info: ServiceInfo,
+  state: ServiceState,
   cluster: ClusterInfo,
 ): Unreachable {
   const { namespace } = cluster.parts;
-  const address = addressesOf(info);
+  const address = addressesOf(state.info);
+  const result = mayHavePeer(nodes, state, cluster) ? unreported : unreachable;
   const sessions = nodes.flatMap((node) => cluster.sessionsOf(node));
   if (sessions.length === 0) {
-    const result = mayHavePeer(nodes, cluster) ? unreported : unreachable;
     return result(
       "NoBgpSession",
       `${listOf(nodes)} can announce ${address} over BGP, but no speaker reports a BGP session.`,
@@ -109,10 +110,10 @@ export function explainUnplanned(
       `kubectl get bgppeers --namespace ${namespace}`,
     );
   }
-  if (sessions.every(({ state }) => state !== "Established")) {
+  if (sessions.every((session) => session.state !== "Established")) {
     return explainDown(sessions, address, namespace);
   }
-  return unreported(
+  return result(
     "NotAnnouncedYet",
     `${listOf(nodes)} can announce ${address} over BGP, but no speaker reports that it does.`,
     "Check that the peers of the BGPAdvertisement include one with an established session. " +
@@ -121,12 +122,23 @@ export function explainUnplanned(
   );
 }
 
-function mayHavePeer(names: readonly string[], { parts }: ClusterInfo): boolean {
-  if (parts.arePeersUnknown === true) return true;
-  const nodes = parts.nodes.filter(({ name }) => names.includes(name));
-  return [...parts.bgp.peers.values()].some(({ nodeSelectors }) =>
-    nodes.some(({ labels }) => matchesAny(nodeSelectors, labels)),
-  );
+/** False if the configuration gives none of these nodes a BGPPeer for the Service's routes. */
+function mayHavePeer(
+  names: readonly string[],
+  { info, serving }: ServiceState,
+  { parts: { nodes, bgp, arePeersUnknown }, coverage: { config, options } }: ClusterInfo,
+): boolean {
+  if (arePeersUnknown === true) return true;
+
+  return nodes
+    .filter(({ name }) => names.includes(name))
+    .some((node) => {
+      const announcements = announcementsOf(info, serving, { config, options, bgp, node });
+      return [...bgp.peers.values()].some(
+        ({ name, nodeSelectors }) =>
+          matchesAny(nodeSelectors, node.labels) && routesTo(name, announcements).size > 0,
+      );
+    });
 }
 
 /** What to do about the error of this session, if its reason has a fix of its own. */

@@ -149,12 +149,18 @@ describe("a Service that no node announces", () => {
 
   const peer = { myASN: 64_500, peerASN: 64_501, peerAddress: "10.0.0.254" };
   const elsewhere = { ...peer, nodeSelectors: [{ matchLabels: { rack: "none" } }] };
+  const peered = {
+    ...overBgp,
+    bgpPeers: [resource("router", peer)],
+    bgpSessions: [session("node1", "Established")],
+  };
   test.each<[string, string, Partial<Snapshot>]>([
     ["uncertain", "a ServiceL2Status", {}],
+    ["uncertain", "a ServiceBGPStatus", peered],
     [
-      "uncertain",
-      "a ServiceBGPStatus",
-      { ...overBgp, bgpSessions: [session("node1", "Established")] },
+      "unreachable",
+      "the BGPPeer that its advertisement names",
+      { ...peered, bgpAdvertisements: [resource("bgp", { peers: ["ruoter"] })] },
     ],
     ["uncertain", "a BGPSessionState", { ...overBgp, bgpPeers: [resource("router", peer)] }],
     ["unreachable", "a BGPPeer", { ...overBgp, bgpPeers: [resource("router", elsewhere)] }],
