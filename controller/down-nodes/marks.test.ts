@@ -55,6 +55,12 @@ function secondSlice(name: string, port = "http"): Step {
   };
 }
 
+/** The API server sends null for an empty list of endpoints. */
+function emptySlice({ client }: Cluster): void {
+  const metadata = { namespace: "default", name: "idle" };
+  client.put(endpointSlices, { metadata, addressType: "IPv4", endpoints: null });
+}
+
 /** Node b announces the Service: over BGP to these peers, or else in layer 2 mode. */
 function announced(peers?: string[]): Step {
   const status = { node: "b", serviceNamespace: "default", serviceName: "web", peers };
@@ -133,6 +139,7 @@ describe("a pod", () => {
     ["its Service has TCP ports", spec({ ports: [{ port: 80 }] })],
     ["it has a host name in a Service that isn't headless", endpoint("a1", { hostname: "a" })],
     ["the other pod is in another slice", secondSlice("b1")],
+    ["another Service has no pods", emptySlice],
     ["the other endpoint has no conditions, which means ready", endpoint("b1", { conditions: {} })],
     ["the VIP of its Local Service has moved", LOCAL, announced()],
     ["routers reach the other pod of its Local Service", LOCAL, announced(["router"])],

@@ -21,6 +21,13 @@ test.each<[Partial<NewCondition>, string]>([
   ]);
 });
 
+test("the condition of another program stays when Herald adds or changes its own", () => {
+  const other = { ...VALID, type: "example.com/Ready", lastTransitionTime: "earlier" };
+  const added = withCondition([other], VALID, "earlier");
+  const changed = withCondition(added, { ...VALID, status: "False" }, "now");
+  expect(changed).toMatchObject([other, { type: "Valid", status: "False" }]);
+});
+
 test("no message is longer than the API server accepts", () => {
   expect(clipMessage("x".repeat(100_000)).length).toBeLessThan(32_768);
 });

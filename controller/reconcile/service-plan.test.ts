@@ -28,6 +28,23 @@ test("a deprecated annotation gets a warning that names its replacement", async 
   expect(world.events("a").at(-1)).toMatch(/^deprecatedAnnotation: .*metallb.io\/address-pool/);
 });
 
+test("the refusal of a Service points out its misspelled annotation", async () => {
+  const world = oneAddress("a");
+  world.service("b", { annotations: { "metallb.io/allow-shared-ips": "k" } });
+  await world.lead();
+  expect(world.get("b").status?.conditions?.[0]?.message).toMatch(
+    /[^.]\. The annotation .* Did you mean metallb.io\/allow-shared-ip\?$/,
+  );
+});
+
+test("a refusal disappears when the Service is no longer a LoadBalancer", async () => {
+  const world = oneAddress("a", "b");
+  await world.lead();
+  world.change("b", ({ spec }) => Object.assign(spec, { type: "ClusterIP" }));
+  await world.settle(2_000);
+  expect(world.get("b").status?.conditions ?? []).toEqual([]);
+});
+
 test("a Service without an address isn't said to wait for an announcement", async () => {
   const world = oneAddress("a", "b");
   await world.lead();

@@ -42,3 +42,21 @@ test("looks at many Services in several turns when the pools change", async () =
   expect(ASKING.filter((name) => world.ip(name) === undefined)).toEqual([]);
   expect(pauses()).toBeGreaterThanOrEqual(5);
 });
+
+test("an address that becomes free between two turns is assigned at once", async () => {
+  const world = oneAddress();
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  for (const name of ["holder", "next"]) {
+    world.service(name, { spec: { loadBalancerIP: "10.0.0.2" } });
+  }
+  for (const name of ["first", ...ASKING]) {
+    world.service(name, { spec: { loadBalancerIP: "10.0.0.1" } });
+  }
+  await world.lead();
+  await world.settle(5_000);
+  slowDown(world);
+  world.drop("first");
+  world.drop("holder");
+  await world.settle(10);
+  expect(world.ip("next")).toBe("10.0.0.2");
+});

@@ -59,3 +59,20 @@ test.each([
   await world.settle(SETTLED_MS);
   expect([world.ip("git"), world.ip("web")]).toEqual([FIRST, FIRST]);
 });
+
+test.each([
+  ["port", cluster(2222)],
+  ["traffic policy", local(22)],
+])("the Service with a new key loses the IP, even if the other changes its %s", async (_, edit) => {
+  const world = await start();
+  world.service("git", { annotations: REQUEST, spec: cluster(22) });
+  world.service("web", { annotations: REQUEST, spec: cluster(80) });
+  await world.settle();
+  world.change("web", ({ metadata }) => {
+    metadata.annotations = { ...metadata.annotations, "metallb.io/allow-shared-ip": "other" };
+  });
+  await world.settle();
+  world.change("git", ({ spec }) => Object.assign(spec, edit));
+  await world.settle(SETTLED_MS);
+  expect([world.ip("git"), world.ip("web")]).toEqual([FIRST, undefined]);
+});

@@ -118,6 +118,8 @@ describe("AddressTable", () => {
   test.each([
     ["node1", 443],
     ["node2", 22],
+    // It serves neither, so all Services count.
+    ["node3", 443],
   ])("lets %s wait for the rules of the most selective Service that it serves", (node, port) => {
     const on = (each: number, nodes: string[]): Announcement => ({
       ...announcement(["10.0.0.1"], nodes),
