@@ -63,8 +63,10 @@ export class Fleet implements Disposable {
   /** Returns when the DaemonSet exists. `template` is a strategic merge patch for its pods. */
   async startSpeakers(template?: object): Promise<void> {
     if (template === undefined) return this.lab.applyHerald(this.#herald);
-    const workloads = heraldWorkloads({ controllers: 1, ...this.#herald });
-    const daemonSet = workloads.find((each) => (each as KubeObject).kind === "DaemonSet");
+    const workloads = heraldWorkloads({ controllers: 1, ...this.#herald }) as KubeObject[];
+    const daemonSet = workloads.find(
+      ({ kind, metadata }) => kind === "DaemonSet" && metadata.name === "speaker",
+    );
     const patch = JSON.stringify({ spec: { template } });
     const argv = ["patch", "--local", "-f", "-", "-o", "json", "-p", patch];
     await this.lab.apply(await this.lab.kubectl(argv, { input: JSON.stringify(daemonSet) }));
