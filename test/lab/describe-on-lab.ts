@@ -4,7 +4,7 @@ import type { HeraldOptions } from "../../lab/cluster/herald-workloads.ts";
 import type { PodNetwork } from "../../lab/cluster/state.ts";
 import { Lab, whyNoLab } from "../../lab/lab.ts";
 import { addToSummary } from "../summary.ts";
-import { downAndCheckLogs } from "./logged-errors.ts";
+import { downAndCheckLogs, expectErrors } from "./logged-errors.ts";
 
 /** The lab for a group of tests. */
 export interface OnLabOptions {
@@ -74,6 +74,8 @@ export function describeOnLab(
 
 /** Deletes all Services, Deployments, pools, and advertisements for the next test. */
 export async function clear(lab: Lab): Promise<void> {
+  // A speaker can hear of the deleted pool before it hears of the deleted Services.
+  expectErrors(lab, "configRefused");
   await lab.kubectl([
     "delete",
     "services",

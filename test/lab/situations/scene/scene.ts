@@ -3,6 +3,7 @@ import { eventually } from "../../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
 import { CLIENT, type Lab } from "../../../../lab/lab.ts";
 import { advertisement, pool } from "../../../../lab/resources.ts";
+import { expectErrors } from "../../logged-errors.ts";
 import { leadersOf, outputOf } from "../client/wire.ts";
 import { type Testbed, WEB } from "./testbed.ts";
 
@@ -133,6 +134,8 @@ export class SituationScene {
       timeoutMs: 120_000,
       what: "the Services to be deleted",
     });
+    // A speaker can hear of the deleted pool before it hears of the deleted Services.
+    expectErrors(this.lab, "configRefused");
     const kinds = "l2advertisements,ipaddresspools";
     await this.lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]);
     await this.shell(CLIENT, "ip neigh flush all");
