@@ -36,7 +36,7 @@ const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
   "All are ready": ["start"],
   "Time to settle": ["settle"],
   "A node dies": ["failover"],
-  "A quarter dies": ["quarter"],
+  "A quarter of the nodes die": ["quarter"],
   "Needless moves": ["needless"],
   "An idle speaker": ["cpu", "memory", "packets"],
 };
