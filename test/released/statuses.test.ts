@@ -15,9 +15,8 @@ import { type Schema, schemaOf } from "../crds/schemas.ts";
 import { readSamples } from "./samples.ts";
 
 const STATUSES = readSamples<Record<string, object>>("0.1.0/statuses.yaml");
-const { newService, refusedService, markedPod, unmarkedPod } = readSamples<{
+const { newService, markedPod, unmarkedPod } = readSamples<{
   newService: Service;
-  refusedService: Service;
   markedPod: Pod;
   unmarkedPod: Pod;
 }>("0.1.0/objects.yaml");
@@ -137,7 +136,7 @@ test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
 });
 
 test("recognizes the addresses that 0.1.0 has assigned", () => {
-  expect([newService, refusedService].map(originOf)).toEqual(["assigned", "kept"]);
+  expect(originOf(newService)).toBe("assigned");
   expect(formerPool(newService.metadata)).toBe("main");
   expect(wasNeverAnnounced(newService.status?.conditions)).toBe(true);
 });

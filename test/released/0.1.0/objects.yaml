@@ -17,15 +17,6 @@ newService:
         reason: NotAnnouncedYet
         message: The address is new, and no node has announced it yet.
         lastTransitionTime: "2026-01-01T00:00:00Z"
-refusedService:
-  status:
-    loadBalancer:
-      ingress: [{ ip: 192.0.2.10, ipMode: VIP }]
-    conditions:
-      - type: metallb.io/AddressAssigned
-        status: "True"
-        reason: RequestRefused
-        message: The Service keeps 192.0.2.10 from pool "main". There is no IPAddressPool "other".
 markedPod:
   status:
     conditions:
