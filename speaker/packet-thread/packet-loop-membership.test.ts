@@ -254,12 +254,14 @@ describe("loop with membership", () => {
     conclude(
       { kind: "member", node: "node2", state: "alive", before: undefined },
       { kind: "nodeDown", node: "node2", silentForMs: 210, isObserved: true },
+      { kind: "unreadable", node: "node3" },
       { kind: "dropped", reason: "notAMember" },
       { kind: "dropped", reason: "notAMember" },
     );
     expect(posted).toEqual([
       { kind: "member", node: "node2", state: "alive", before: undefined },
       { kind: "nodeDown", node: "node2", silentForMs: 210, isObserved: true },
+      { kind: "unreadable", node: "node3" },
     ]);
     expect(dropped()).toEqual({ notAMember: 2 });
   });

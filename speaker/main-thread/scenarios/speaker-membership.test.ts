@@ -304,6 +304,15 @@ describe("Speaker with membership", () => {
     ]);
   });
 
+  test("logs which node sends messages that it can't read", async () => {
+    const { threads } = await started({ membership: true });
+    threads.get("node1")?.tell({ kind: "unreadable", node: "node3" });
+    expect(cluster.logged.at(-1)).toMatchObject({
+      event: "messageUnreadable",
+      fields: { node: "node3" },
+    });
+  });
+
   test("logs and counts members, nodes that are down, and why addresses move", async () => {
     const { threads } = await started({ membership: true });
     const thread = threads.get("node1");
