@@ -55,8 +55,8 @@ describe("AddressTable", () => {
   test("keeps a shared address until its last Service is gone", () => {
     const table = new AddressTable();
     table.apply([
-      ["ns/a", announcement(["10.0.0.1"])],
       ["ns/b", announcement(["10.0.0.1"])],
+      ["ns/a", announcement(["10.0.0.1"])],
     ]);
     expect(table.servicesOf("10.0.0.1")).toEqual(["ns/a", "ns/b"]);
     expect(table.apply([["ns/a", undefined]])).toEqual({ upsert: [], remove: [] });

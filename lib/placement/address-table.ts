@@ -114,7 +114,6 @@ export class AddressTable {
     for (const start of touched) {
       if (done.has(start)) continue;
       if (!this.#holders.has(start)) {
-        done.add(start);
         if (this.#rows.delete(start)) remove.push(start);
         continue;
       }
@@ -156,7 +155,6 @@ export class AddressTable {
     // Breadth-first search over Services and their addresses: the list grows during the loop.
     for (const address of addresses) {
       for (const key of this.#holders.get(address) ?? []) {
-        if (members.has(key)) continue;
         members.add(key);
         for (const other of this.addressesOf(key)) {
           if (done.has(other)) continue;

@@ -65,6 +65,12 @@ test.each([
   expect(Object.keys(routes)).toEqual([prefix]);
 });
 
+test("a Service keeps its aggregate while its pool has an error", () => {
+  const web = served("1", "b", { ...CLUSTER, pool: "pool" });
+  const routes = routesOf(node("a"), [web], { aggregationLength: 24 }, ["10.0.0.0/240"]);
+  expect(Object.keys(routes)).toEqual(["10.0.0.0/24"]);
+});
+
 test("only the host routes of Local Services have a weight, and the highest one counts", () => {
   const services = [
     served("1", "a"),

@@ -110,9 +110,9 @@ test.each([
     "one route with the communities of two advertisements",
     [
       { ipAddressPools: ["v6"], communities: ["1:2"] },
-      { ipAddressPools: ["v6"], communities: ["1:1", "1:2"] },
+      { ipAddressPools: ["v6"], communities: ["1:1", "1:2", "1:3"] },
     ],
-    ["fd00::1/128 0 0 1:1 1:2"],
+    ["fd00::1/128 0 0 1:1 1:2 1:3"],
   ],
   [
     "the highest preference and the shortest path, if they differ for a Service",

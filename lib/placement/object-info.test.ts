@@ -92,6 +92,10 @@ test.each([
   expect([isNotReady(node), nodeInfo(node).networkUnavailable]).toEqual(expected);
 });
 
+test("a Node that has just registered counts as ready", () => {
+  expect(isNotReady({ metadata })).toBe(false);
+});
+
 test("placement sees the labels and the cordon of a Node", () => {
   const node = { metadata: { name: "a", labels: { rack: "1" } } };
   expect(nodeInfo(node)).toEqual({ ...node.metadata, networkUnavailable: false });
@@ -106,10 +110,13 @@ test("a slice gives its endpoints only to the Service that its label names", () 
     endpoints: [
       { addresses: [], nodeName: "a", conditions, targetRef: { name: "my-api-5d9c-x7k2p" } },
       { addresses: [] },
+      // A tenant can write such a reference.
+      { addresses: [], targetRef: {} },
     ],
   };
   expect(endpointInfo(slice)).toEqual([
     { nodeName: "a", ...conditions, replicaSet: "my-api-5d9c" },
+    {},
     {},
   ]);
   expect(isSliceOfAny(slice, new Set(["shop/api"]))).toBe(true);
