@@ -1,6 +1,7 @@
 /** The tests that `make mutation` runs against the mutants of one directory. */
 
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 const directory = process.env["HERALD_MUTATION_DIR"] ?? "";
 /** These directories assign addresses together, and share their tests. */
@@ -9,6 +10,17 @@ const ASSIGNMENT = ["allocator", "assignment", "reconcile", "scenarios"].map(
 );
 const directories = ASSIGNMENT.includes(directory) ? ASSIGNMENT : [directory];
 
+/** A run ends at its first failure, and one file often fails for many neighboring mutants. */
+class FailedThenShortestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const costOf = (file: TestSpecification): number => {
+      const { failed, duration = 0 } = this.ctx.cache.getTestSpecificationResult(file) ?? {};
+      return failed === true ? -1 : duration;
+    };
+    return files.toSorted((a, b) => costOf(a) - costOf(b));
+  }
+}
+
 const config = defineConfig({
   test: {
     include: directories.map((each) => `${each}/**/*.test.ts`),
@@ -16,6 +28,7 @@ const config = defineConfig({
     exclude: ["controller/scenarios/{change-steps,end-state,sequences}.test.ts"],
     setupFiles: ["test/seed-setup.ts"],
     isolate: false,
+    sequence: { sequencer: FailedThenShortestFirst },
     testTimeout: 60_000,
   },
 });
