@@ -120,7 +120,7 @@ function readSharing(
 
 /** The families of the cluster IPs. Kubernetes lists the primary one first. */
 function familiesOf(service: Service): IpFamily[] {
-  const texts = service.spec.clusterIPs ?? [service.spec.clusterIP];
+  const texts = service.spec.clusterIPs ?? [];
   const families = new Set<IpFamily>();
   for (const text of texts.map(nonEmpty)) {
     if (text !== undefined && text !== "None") families.add(familyOf(text));
