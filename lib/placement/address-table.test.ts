@@ -269,3 +269,21 @@ test("one Local Service draws the IP of several others to its node", () => {
   ]);
   expect(upsert[0]?.candidates.map(({ tier = 0 }) => tier)).toEqual([1, 0]);
 });
+
+test.each(["ns/a", "ns/b"])("a shared IP avoids a node where %s has outdated pods", (outdated) => {
+  const changes = ["ns/a", "ns/b"].map((key): TableChange => {
+    const candidates = [{ node: "node1", score: 0, ...(key === outdated && { isOutdated: true }) }];
+    return [key, { ...announcement(["10.0.0.1"]), candidates }];
+  });
+  expect(new AddressTable().apply(changes).upsert[0]?.candidates[0]?.isOutdated).toBe(true);
+});
+
+test("in a group, the lowest address gives the name, and each is probed on its own port", () => {
+  const on = (address: string, port: number): TableChange => [
+    `ns/${port}`,
+    { ...announcement([address, "fd00::1"]), sample: { protocol: "TCP", port, clients: [] } },
+  ];
+  const table = new AddressTable();
+  table.apply([on("10.0.0.9", 22), on("10.0.0.10", 80)]);
+  expect(table.row("10.0.0.10")).toMatchObject({ group: "10.0.0.9", sample: { port: 80 } });
+});

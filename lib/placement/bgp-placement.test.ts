@@ -6,15 +6,21 @@ import { parseConfig } from "../config/parse-config.ts";
 import { announcementsOf, routesTo, type ServedService, withBackupRoutes } from "./bgp-routes.ts";
 import { label, node, service } from "./eligibility-fake.ts";
 import { type NodeInfo, type ServiceInfo, servingOf } from "./eligibility.ts";
-import { EXCLUDE_LABEL } from "./exclusion-label.ts";
+import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 import type { Route } from "./route.ts";
 
 const HOST = "10.0.0.17/32";
+const loadBalancerClass = "example.com/herald";
 const CLUSTER = { localTraffic: false };
 
 /** A Service with the policy Local that shares HOST. Each letter of `pods` is a pod's node. */
 function served(name: string, pods: string, fields: Partial<ServiceInfo> = {}): ServedService {
-  const usual = { localTraffic: true, sharesAddress: true, ingress: ["10.0.0.17"] };
+  const usual = {
+    localTraffic: true,
+    sharesAddress: true,
+    loadBalancerClass,
+    ingress: ["10.0.0.17"],
+  };
   return {
     info: service({ key: name, seniority: name, labels: { name }, ...usual, ...fields }),
     serving: servingOf(Array.from(pods, (nodeName) => ({ nodeName }))),
@@ -34,7 +40,7 @@ function routesOf(
     bgp: parseBgp({ pools, advertisements: [{ metadata: { name: "ad" }, spec }] }, [{}]).config,
     node: from,
     isUnfit: from.isUnfit ?? false,
-    options: { node: from.name, ignoreExcludeLb: false, loadBalancerClass: undefined },
+    options: { node: from.name, ignoreExcludeLb: false, loadBalancerClass },
   };
   const all = services.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
   return Object.fromEntries(routesTo("router", withBackupRoutes(all, services, context)));
@@ -43,11 +49,24 @@ function routesOf(
 test.each<[string, ServedService, Partial<NodeInfo>?]>([
   ["the Service has another type", served("1", "a", { type: "NodePort" })],
   ["the Service has another class", served("1", "a", { loadBalancerClass: "other" })],
+  ["the Service has no class", served("1", "a", { loadBalancerClass: undefined })],
   ["the Service has no pods", served("1", "", CLUSTER)],
   ["the pods of a Local Service are elsewhere", served("1", "b")],
+  [
+    "its own pod terminates, and another one is ready",
+    {
+      ...served("1", ""),
+      serving: servingOf([{ nodeName: "a", ready: false, serving: true }, { nodeName: "b" }]),
+    },
+  ],
   ["the address is in no pool", served("1", "a", { ingress: ["10.9.0.1"] })],
   ["its network is unavailable", served("1", "a"), { networkUnavailable: true }],
   ["it's excluded", served("1", "a"), { labels: { [EXCLUDE_LABEL]: "true" } }],
+  [
+    "it's a control plane node beside workers",
+    served("1", "a"),
+    { labels: { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: "" } },
+  ],
 ])("a node announces nothing if %s", (_, given, fields) => {
   expect(routesOf(node("a", fields), [given])).toEqual({});
 });
@@ -63,6 +82,21 @@ test.each([
     range,
   ]);
   expect(Object.keys(routes)).toEqual([prefix]);
+});
+
+test("an IPv6 range that is smaller than the aggregate gives a host route", () => {
+  const web = served("1", "b", { ...CLUSTER, ingress: ["fd00::1"] });
+  const routes = routesOf(node("a"), [web], { aggregationLengthV6: 64 }, ["fd00::/120"]);
+  expect(Object.keys(routes)).toEqual(["fd00::1/128"]);
+});
+
+test("all routes of a node that can't forward lose, over iBGP and over eBGP", () => {
+  const spec = { aggregationLength: 24, localPref: 5 };
+  const backup = { localPref: 4, asPathPrepend: MAX_AS_PATH_PREPEND + 1 };
+  expect(routesOf({ ...node("a"), isUnfit: true }, [served("1", "a")], spec)).toMatchObject({
+    [HOST]: backup,
+    "10.0.0.0/24": backup,
+  });
 });
 
 test("a Service keeps its aggregate while its pool has an error", () => {
@@ -118,6 +152,16 @@ describe("on a shared IP", () => {
       ),
     );
     expect(paths).toEqual([...new Set(paths)].toSorted((x, y) => x - y));
+  });
+
+  test("of a dual-stack Service, only the shared family gets a backup route", () => {
+    const services = [
+      served("1", "b", { ingress: ["fd00::1"] }),
+      served("2", "a", { ingress: ["10.0.0.17", "fd00::1"] }),
+    ];
+    const routes = routesOf(node("a"), services, {}, ["10.0.0.0/24", "fd00::/64"]);
+    expect(routes[HOST]?.asPathPrepend).toBe(0);
+    expect(routes["fd00::1/128"]?.asPathPrepend).toBeGreaterThan(0);
   });
 
   test("a backup route loses against a low localPref, too", () => {

@@ -102,6 +102,15 @@ test.each([
   ["nothing from other nodes", [{ nodeSelectors: [{ matchLabels: { rack: "b" } }] }], []],
   ["nothing for other peers", [{ peers: ["other"] }], []],
   [
+    "its own advertisement, after those for other nodes and peers",
+    [
+      { nodeSelectors: [{ matchLabels: { rack: "b" } }] },
+      { peers: ["other"] },
+      { ipAddressPools: ["v6"] },
+    ],
+    ["fd00::1/128 0 0"],
+  ],
+  [
     "what is for this peer",
     [{ peers: ["other", "router"], ipAddressPools: ["v6"] }],
     ["fd00::1/128 0 0"],

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Pool } from "../config/config.ts";
 import { parseIpRange } from "../net/ip-address.ts";
 import { advertisement, config, evaluate, label, node, service } from "./eligibility-fake.ts";
-import { type Candidate, Coverage, prefer, withoutPin } from "./eligibility.ts";
+import { advertisementsFor, type Candidate, Coverage, prefer, withoutPin } from "./eligibility.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 
 const cordoned = [node("a", { isCordoned: true }), node("b")];
@@ -29,6 +29,19 @@ test.each<[string, Parameters<typeof evaluate>[0], Partial<Candidate>]>([
     { endpoints: rollingUpdate, service: service({ localTraffic: true }) },
     { isOutdated: true },
   ],
+  [
+    "a pod that only fails its probe outdates no other",
+    {
+      endpoints: rollingUpdate.map((each) => ({ ...each, terminating: false })),
+      service: service({ localTraffic: true }),
+    },
+    {},
+  ],
+  [
+    "an endpoint outside of the cluster counts until it stops serving",
+    { endpoints: [{ ready: false, serving: true }] },
+    {},
+  ],
   ["outdated pods don't count with the policy Cluster", { endpoints: rollingUpdate }, {}],
   ["a control plane node without the label is like a worker", { nodes: controlPlane({}) }, {}],
   ["so is one whose label is false", { nodes: controlPlane({ [EXCLUDE_LABEL]: "false" }) }, {}],
@@ -39,8 +52,9 @@ test.each<[string, Parameters<typeof evaluate>[0], Partial<Candidate>]>([
   ]);
 });
 
-test("the election learns the age of a Service, and whether its address can be replaced", () => {
-  const facts = { seniority: "2026", isReplaceable: true };
+test("the election learns a Service's age and traffic, and whether its address is new", () => {
+  const sample = { protocol: "TCP", port: 80, clients: [] } as const;
+  const facts = { seniority: "2026", sample, isReplaceable: true };
   expect(evaluate({ service: service(facts) })).toMatchObject(facts);
 });
 
@@ -54,6 +68,24 @@ test("Services with different advertisements get different nodes", () => {
     [{ node: "a" }],
     [{ node: "b" }],
   ]);
+  expect(coverage.candidates(ads)).toHaveLength(2);
+});
+
+test("a control plane node without a network isn't even the last resort", () => {
+  const labels = { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: "" };
+  expect(evaluate({ nodes: [node("a", { labels, networkUnavailable: true })] })).toMatchObject({
+    reason: "noEligibleNode",
+  });
+});
+
+test.each([
+  [["former", "overlapping", "own"], "own"],
+  [["former", "overlapping"], "overlapping"],
+  [["former"], "former"],
+])("of the advertisements for the pools %j, a Service follows that of %s", (names, name) => {
+  const ads = names.map((each) => advertisement({ name: each, pools: [each] }));
+  const pool = { name: "own", overlapping: ["overlapping"] };
+  expect(advertisementsFor(service({ pool: "former" }), pool, ads)).toMatchObject([{ name }]);
 });
 
 test("without its preferred node, a Service has the preferences of its advertisement", () => {
@@ -61,12 +93,15 @@ test("without its preferred node, a Service has the preferences of its advertise
   expect(withoutPin(prefer(candidates, "a"))).toEqual(candidates);
 });
 
-test("one advertisement with serviceSelectors is enough to withdraw a shared IP", () => {
+test.each([
+  ["web", { reason: "sharedIPWithServiceSelector" }],
+  ["mail", { kind: "announce" }],
+])("serviceSelectors withdraw a shared IP only if they select its Service: %s", (app, expected) => {
   const selective = advertisement({ name: "web", serviceSelectors: [label("app", "web")] });
-  const sharer = service({ sharesAddress: true, labels: { app: "web" } });
-  expect(evaluate({ config: config(advertisement(), selective), service: sharer })).toMatchObject({
-    reason: "sharedIPWithServiceSelector",
-  });
+  const sharer = service({ sharesAddress: true, labels: { app } });
+  expect(evaluate({ config: config(advertisement(), selective), service: sharer })).toMatchObject(
+    expected,
+  );
 });
 
 const V4 = parseIpRange("10.0.0.0/24");

@@ -11,7 +11,7 @@ const worker = (value?: string): Labels => (value === undefined ? {} : { [EXCLUD
 const control = (value?: string): Labels => ({ [CONTROL_PLANE_LABEL]: "", ...worker(value) });
 
 test.each<[string, Labels[], boolean[]]>([
-  ["false includes a node", [worker("false"), worker("False")], [false, false]],
+  ["false includes a node", [worker("false"), worker("False"), worker("0")], [false, false, false]],
   ["other values exclude it", [worker("true"), worker(""), worker("no")], [true, true, true]],
   ["only control plane nodes", [control(""), control("")], [false, false]],
   ["true excludes the only node", [control("true")], [true]],
