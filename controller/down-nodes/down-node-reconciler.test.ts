@@ -28,7 +28,7 @@ describe("the pods of a node that is down", () => {
     cluster.hasPolicy = false;
     await cluster.powerOffA();
     expect(await cluster.marked()).toEqual([]);
-    expect(cluster.warnings).toContainEqual(expect.stringContaining("ValidatingAdmissionPolicy"));
+    expect(cluster.warnings).toEqual([expect.stringContaining("ValidatingAdmissionPolicy")]);
   });
 
   test("are marked when most nodes are up again", async () => {
@@ -215,6 +215,17 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
+  test("are marked although many pods before them must stay ready", async () => {
+    const cluster = new Cluster();
+    const names = Array.from({ length: 120 }, (_, index) => `a${index}`);
+    for (const name of names.slice(0, -1)) cluster.owners.set(name, ownedBy("StatefulSet"));
+    cluster.setService("web", ["b1", ...names]);
+    cluster.start();
+    await cluster.powerOffA();
+    await cluster.clock.advance(2_000);
+    expect(await cluster.marked()).toEqual(["a119"]);
+  });
+
   test("are marked although a slice in another namespace calls them not ready", async () => {
     const cluster = clusterWith("a1", "b1!");
     const slice = await cluster.client.get(endpointSlices, { namespace: "default", name: "web" });
@@ -360,6 +371,7 @@ describe("a node that doesn't answer", () => {
     expect(await cluster.marked()).toEqual(["a1"]);
     await cluster.runKubelets(30);
     expect(await cluster.serving()).toEqual(["a1", "b1"]);
+    expect(JSON.stringify(cluster.notes)).toContain("only unreachable");
     expect(await cluster.laterRequests()).toBe(0);
 
     await cluster.report({ b: [] });
@@ -402,6 +414,7 @@ describe("a mark", () => {
     await cluster.powerOffA();
     await cluster.setReady("b1", false);
     expect([await cluster.marked(), await cluster.serving()]).toEqual([[], ["a1"]]);
+    expect(JSON.stringify(cluster.notes)).toContain("can't do without");
     await cluster.setReady("b1", true);
     expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1"], ["b1"]]);
   });

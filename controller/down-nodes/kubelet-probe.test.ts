@@ -44,6 +44,7 @@ describe("the probe of a kubelet", () => {
 
   test("is inconclusive for a Node without an address", async () => {
     expect(await probe({ control: 1 }, nodeAt())).toBe("inconclusive");
+    expect(await probe({ control: 1 }, { metadata: { name: "node" } })).toBe("inconclusive");
   });
 
   test.each([

@@ -144,6 +144,7 @@ test.each<[string, Setup, RegExp]>([
   ["the next failure is one too many", { notReady: [3] }, /More than half/],
   ["the speakers can't report", { statuses: [] }, /SpeakerStatus/],
   ["the controller may not mark", { verbs: [] }, /no permission/],
+  ["it may not mark in a cluster of two nodes", { size: 2, verbs: [] }, /no permission/],
   ["the cluster has no RBAC", { verbs: ["patch", "bypass"] }, /administrator/],
 ])("doctor warns if %s", async (_, setup, warning) => {
   expect(await new Scene(setup).doctorAfter(60_000)).toMatch(warning);
@@ -155,12 +156,17 @@ test.each<[string, Setup]>([
   ["only the controller's own node is closed", { speakers: [2, 3], closed: [1] }],
   ["enough other nodes accept", { size: 5, closed: [2, 3] }],
   ["one of four nodes isn't ready", { size: 4, notReady: [2], withoutAddress: [2] }],
+  [
+    "the first nodes are closed, but not ready",
+    { size: 8, notReady: [2, 3, 4], closed: [2, 3, 4] },
+  ],
   ["the silent node is down", { closed: [3], statuses: [reportsDown("node1", "node3")] }],
   ["the speakers haven't started", { speakers: [], statuses: [] }],
   ["the cause ended while the controller restarted", { stored: { own: OLD } }],
   ["the pod that warned is gone", { stored: { gone: OLD } }],
 ])("doctor doesn't warn if %s", async (_, setup) => {
-  expect(await new Scene(setup).doctorAfter(60_000)).toBe("");
+  const scene = new Scene(setup);
+  expect([await scene.doctorAfter(60_000), scene.events]).toEqual(["", []]);
 });
 
 test("a warning comes once, after a minute, and ends within 30 s after its cause", async () => {

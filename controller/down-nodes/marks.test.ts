@@ -5,9 +5,11 @@ import {
   daemonSets,
   type Endpoint,
   endpointSlices,
+  type KubeObject,
   nodes,
   type Pod,
   pods,
+  type ResourceType,
   type Service,
   serviceBgpStatuses,
   serviceL2Statuses,
@@ -61,12 +63,12 @@ function emptySlice({ client }: Cluster): void {
   client.put(endpointSlices, { metadata, addressType: "IPv4", endpoints: null });
 }
 
-/** Node b announces the Service: over BGP to these peers, or else in layer 2 mode. */
-function announced(peers?: string[]): Step {
-  const status = { node: "b", serviceNamespace: "default", serviceName: "web", peers };
+/** A node announces the Service: over BGP to these peers, or else in layer 2 mode. */
+function announced(peers?: string[], node = "b"): Step {
+  const status = { node, serviceNamespace: "default", serviceName: "web", peers };
   const type = peers === undefined ? serviceL2Statuses : serviceBgpStatuses;
   return ({ client }) =>
-    client.put(type, { metadata: { namespace: NAMESPACE, name: "b" }, status });
+    client.put(type, { metadata: { namespace: NAMESPACE, name: node }, status });
 }
 
 function fails(
@@ -130,8 +132,17 @@ async function recover(cluster: Cluster, ms = 3_000): Promise<void> {
   await cluster.report({ b: [], c: [] }, ms);
 }
 
+/** The conditions of the endpoint a1. */
+function conditionsInSlice({ client }: Cluster): Endpoint["conditions"] {
+  return client.peek(endpointSlices, WEB)?.endpoints?.[0]?.conditions;
+}
+
 const LOCAL = spec({ externalTrafficPolicy: "Local" });
 const notReady: Step = (cluster) => cluster.setPod("a1", { ready: "False" });
+const bNotReady: Step = (cluster) => {
+  for (const node of "de") cluster.setNode(node, "True");
+  cluster.setNode("b", "Unknown");
+};
 const inOtherService: Step = (cluster) => cluster.setService("other", ["a1", "b1"]);
 
 describe("a pod", () => {
@@ -141,8 +152,10 @@ describe("a pod", () => {
     ["the other pod is in another slice", secondSlice("b1")],
     ["another Service has no pods", emptySlice],
     ["the other endpoint has no conditions, which means ready", endpoint("b1", { conditions: {} })],
+    ["its own endpoint has no conditions", endpoint("a1", { conditions: {} })],
     ["the VIP of its Local Service has moved", LOCAL, announced()],
     ["routers reach the other pod of its Local Service", LOCAL, announced(["router"])],
+    ["the VIP has moved to a pod in another slice", secondSlice("b1"), LOCAL, announced()],
     ["the CRD ServiceBGPStatus is missing", fails("list", "servicebgpstatuses", 404)],
     ["the first write has a conflict", fails("patch", "pods", 409, 1)],
     [
@@ -154,7 +167,7 @@ describe("a pod", () => {
   ])("is marked, and leaves its slice, if %s", async (_, ...steps) => {
     const cluster = await outageAfter(...steps);
     expect([await cluster.marked(), cluster.events]).toEqual([["a1"], ["a1"]]);
-    expect(await cluster.serving()).not.toContain("a1");
+    expect(conditionsInSlice(cluster)).toEqual({ ready: false, serving: false });
   });
 
   test.each<[string, ...Step[]]>([
@@ -170,6 +183,14 @@ describe("a pod", () => {
       announced(),
       fails("list", "servicebgpstatuses", 500),
     ],
+    [
+      "only routers reach the other pod of its Local Service",
+      LOCAL,
+      announced(["router"]),
+      announced(undefined, "a"),
+    ],
+    ["the other pod's Node isn't ready", bNotReady],
+    ["the Node of the pod in another slice isn't ready", secondSlice("b1"), bNotReady],
     ["the pod in another slice isn't ready", secondSlice("b1!")],
     ["the pod in another slice serves another port", secondSlice("b1", "metrics")],
     ["the other pod terminates", endpoint("b1", { conditions: { terminating: true } })],
@@ -184,6 +205,11 @@ describe("a pod", () => {
         Object.assign(metadata.ownerReferences?.[0] ?? {}, { controller: false }),
       ),
     ],
+    [
+      "its ReplicaSet is only one of its owners",
+      pod(({ metadata }) => delete metadata.ownerReferences?.[0]?.controller),
+    ],
+    ["its readiness is unknown", (cluster) => cluster.setPod("a1", { ready: "Unknown" })],
     ["its DaemonSet was replaced", ofDaemonSet("former", "1")],
     ["its DaemonSet has no template generation", ofDaemonSet("current")],
     ["its kubelet has called it not ready", notReady],
@@ -211,6 +237,27 @@ describe("a pod", () => {
     delayReads(cluster, 500);
     await cluster.powerOffA();
     expect(await cluster.marked()).toEqual(["a-x7k2p"]);
+  });
+
+  test("of a DaemonSet is marked although another namespace has a namesake", async () => {
+    const cluster = await outageAfter(ofDaemonSet("current", "1"), ({ client }) => {
+      const copy = <T extends KubeObject>(type: ResourceType<T>, name: typeof A1): void => {
+        const object = client.peek(type, name) ?? expect.unreachable();
+        client.put(type, { ...object, metadata: { ...object.metadata, namespace: "another" } });
+      };
+      copy(services, WEB);
+      copy(endpointSlices, WEB);
+      copy(pods, A1);
+    });
+    expect([await cluster.marked(), cluster.events]).toEqual([["a1"], ["a1"]]);
+  });
+
+  test("of a Deployment costs no read of a DaemonSet", async () => {
+    const cluster = await outageAfter((each) =>
+      each.setService("web", ["app-69df66c7f7-x7k2p", "a1", "b1"]),
+    );
+    expect(await cluster.serving()).toEqual(["b1"]);
+    expect(cluster.client.calls.filter(({ plural }) => plural === "daemonsets")).toEqual([]);
   });
 
   test("is left alone if the reports end while it's read", async () => {
@@ -256,6 +303,13 @@ describe("another slice of a marked pod", () => {
     ["its Service ignores readiness", spec({ publishNotReadyAddresses: true }, "other")],
     ["it has another IP", endpoint("a1", { addresses: ["old"] }, "other")],
     ["the endpoint terminates", endpoint("a1", { conditions: { terminating: true } }, "other")],
+    [
+      "kube-controller-manager follows within 50 ms",
+      beforePatch("pods", (cluster) => {
+        const follow = endpoint("a1", { conditions: { ready: false } }, "other");
+        cluster.clock.after(50, () => follow(cluster));
+      }),
+    ],
     ["it has followed already", endpoint("a1", { conditions: { ready: false } }, "other")],
   ])("isn't written if %s", async (_, step) => {
     const { client } = await outageAfter(inOtherService, step);
@@ -291,6 +345,7 @@ describe("when the node is back", () => {
 
   test.each<[string, Step]>([
     ["its readiness gate is closed", gate("False")],
+    ["its readiness gate is unknown", gate("Unknown")],
     [
       "another program has called it not ready",
       (cluster) => cluster.setPod("a1", { ready: "False", containers: "True" }),
@@ -300,6 +355,46 @@ describe("when the node is back", () => {
     step(cluster);
     await recover(cluster);
     expect(await cluster.serving()).toEqual(["b1"]);
+  });
+
+  test("a pod and its endpoint keep no trace of the mark, except for a reason", async () => {
+    const conditions = { ready: true, serving: true, terminating: false };
+    const cluster = await outageAfter(endpoint("a1", { conditions }));
+    await recover(cluster);
+    expect(conditionsInSlice(cluster)).toEqual(conditions);
+    expect(cluster.client.peek(pods, A1)?.status?.conditions?.[0]).toEqual({
+      type: "Ready",
+      status: "True",
+      reason: "NodeDownMarkRemoved",
+      lastTransitionTime: "2026-01-01T00:00:03Z",
+    });
+  });
+
+  test("a pod serves when its kubelet makes it ready 50 s after the others", async () => {
+    const cluster = await outageAfter((each) => each.setService("web", ["a1", "a2", "b1"]));
+    gate("False")(cluster);
+    await recover(cluster, 50_000);
+    cluster.setPod("a1");
+    await cluster.clock.advance(2_000);
+    expect(await cluster.serving()).toEqual(["a1", "a2", "b1"]);
+    expect(cluster.notes.filter(({ event }) => event === "downNodePodsUnmarked")).toHaveLength(1);
+  });
+
+  test("a pod returns to both slices after a reboot, despite a conflict", async () => {
+    const cluster = await outageAfter(inOtherService);
+    cluster.processes.set("a", "second");
+    await recover(cluster);
+    cluster.setPod("a1");
+    fails("patch", "endpointslices", 409, 1)(cluster);
+    await cluster.clock.advance(3_000);
+    for (const name of ["web", "other"]) expect(await cluster.serving(name)).toEqual(["a1", "b1"]);
+  });
+
+  test("after a reboot, the pod of a Local Service is left to the kubelet", async () => {
+    const cluster = await outageAfter(LOCAL, announced());
+    cluster.processes.set("a", "second");
+    await recover(cluster);
+    expect(await cluster.marked()).toEqual(["a1"]);
   });
 
   test("a pod serves although the speaker answers at only one of the node's IPs", async () => {
@@ -394,10 +489,12 @@ describe("a Service that loses its last other pod", () => {
     expect(await cluster.serving()).toEqual(["a1"]);
   });
 
-  test("doesn't get back a pod that another program has called not ready", async () => {
+  test.each([
+    ["that another program has called not ready", 0, { reason: "Maintenance" }],
+    ["whose containers aren't ready", 1, { status: "False" }],
+  ])("doesn't get back a pod %s", async (_, index, change) => {
     const cluster = await outageAfter();
-    const other = { reason: "Maintenance", message: "By an operator" };
-    pod(({ status }) => Object.assign(status?.conditions?.[0] ?? {}, other))(cluster);
+    pod(({ status }) => Object.assign(status?.conditions?.[index] ?? {}, change))(cluster);
     await cluster.setReady("b1", false);
     expect(await cluster.serving()).toEqual([]);
   });

@@ -131,6 +131,31 @@ describe("the pods to mark when node a is down", () => {
     expect(marked([tcp, udp, otherNumber])).toEqual(["1", "3"]);
   });
 
+  test("never leave a port without a ready endpoint in one IP family", () => {
+    const on = (addressType: "IPv4" | "IPv6", name: string, endpoint: string): EndpointSlice => ({
+      ...slice("web", endpoint),
+      addressType,
+      ports: [{ name, port: 53 }],
+    });
+    const slices = [on("IPv6", "udp", "1@a"), on("IPv6", "tcp", "2@b"), on("IPv4", "udp", "3@b")];
+    expect(marked(slices)).toEqual([]);
+  });
+
+  test("exclude those in a later slice of a Service that binds its clients", () => {
+    const slices = [slice("web", "2@b"), slice("web", "1@a"), slice("other", "1@a", "2@b")];
+    expect(marked(slices, { spec: { sessionAffinity: "ClientIP" } })).toEqual([]);
+  });
+
+  test.each([
+    { kind: "Node", name: "1", uid: "1" },
+    { kind: "Pod", name: "1" },
+    { kind: "Pod", uid: "1" },
+  ])("exclude an endpoint that refers to %j", (targetRef) => {
+    const web = slice("web", "1@a", "2@b");
+    Object.assign(web.endpoints?.[0] ?? {}, { targetRef });
+    expect(marked([web])).toEqual([]);
+  });
+
   test("are limited, however many namespaces forge endpoints", () => {
     const slices = Array.from({ length: MAX_PODS + 1 }, (_, index) =>
       slice(`tenant${index}/web`, "1@a", "2@b"),

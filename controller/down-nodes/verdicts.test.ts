@@ -1,8 +1,8 @@
 /** When a node counts as down, and what the user learns about it. */
 import { Registry } from "@prometheus-io/client";
 import { describe, expect, test } from "vitest";
-import { configurationStates, leases, speakerStatuses } from "../../lib/kube/objects.ts";
-import { refutedReportsOf } from "../../lib/status/down-nodes.ts";
+import { configurationStates, leases, pods, speakerStatuses } from "../../lib/kube/objects.ts";
+import { refutedReportsOf, type ReportId } from "../../lib/status/down-nodes.ts";
 import { Cluster, clusterWith, NAMESPACE, neverHeard, STATE } from "./cluster-fake.ts";
 
 /** Each letter is a node. The controller runs on b. */
@@ -10,14 +10,17 @@ interface Case {
   readonly nodes?: string;
   readonly silent: string;
   readonly notReady?: string;
+  readonly withoutSpeaker?: string;
   /** By default, b and c report a. */
   readonly reports?: Parameters<Cluster["report"]>[0];
 }
 
-async function after({ nodes, silent, notReady = "", reports }: Case): Promise<Cluster> {
+async function after(given: Case): Promise<Cluster> {
+  const { nodes, silent, notReady = "", withoutSpeaker = "", reports } = given;
   const cluster = new Cluster(nodes);
   cluster.setService("web", ["a1", "b1"]);
   for (const node of notReady) cluster.setNode(node, "Unknown");
+  for (const name of withoutSpeaker) cluster.client.remove(pods, { namespace: NAMESPACE, name });
   for (const node of silent) cluster.silent.add(node);
   cluster.start({ podName: "b" });
   await cluster.report(reports ?? { b: ["a"], c: ["a"] }, 2_000);
@@ -41,6 +44,20 @@ describe("the pods of a reported node", () => {
         silent: "acde",
         notReady: "cde",
         reports: { f: ["a"], g: ["a"], h: ["a"] },
+      },
+    ],
+    [
+      "a firewall hides the first two nodes for comparison",
+      { nodes: "abcde", silent: "acd", reports: { b: ["a"], c: ["a"], d: ["a"] } },
+    ],
+    [
+      "it has reported the larger side, and nodes without a speaker aren't ready",
+      {
+        nodes: "abcdef",
+        silent: "a",
+        notReady: "de",
+        withoutSpeaker: "def",
+        reports: { a: ["b"], d: ["b"], b: ["a"], c: ["a"] },
       },
     ],
     [
@@ -122,6 +139,47 @@ describe("the pods of a reported node", () => {
   });
 });
 
+describe("when a second node goes down", () => {
+  const reportAll = (cluster: Cluster, down: string[]): Promise<void> => {
+    cluster.silent.clear();
+    for (const node of down) cluster.silent.add(node);
+    return cluster.report({ a: [], b: [], c: down, d: down, e: down }, 2_000);
+  };
+  const firstOutage = async (): Promise<Cluster> => {
+    const cluster = new Cluster("abcde");
+    cluster.setService("web", ["a1", "b1", "c1"]);
+    cluster.setService("pair", ["a2", "b2"]);
+    cluster.start();
+    await reportAll(cluster, ["a"]);
+    return cluster;
+  };
+
+  test("its pods are marked too, and each node gets its own back", async () => {
+    const cluster = await firstOutage();
+    await reportAll(cluster, ["a", "b"]);
+    expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1", "b1"], ["c1"]]);
+    await reportAll(cluster, ["b"]);
+    expect(await cluster.marked()).toEqual(["b1", "b2"]);
+    expect(await cluster.serving()).toEqual(["a1", "c1"]);
+  });
+
+  test("its pods stay ready if the admission policy has gone since", async () => {
+    const cluster = await firstOutage();
+    cluster.hasPolicy = false;
+    await reportAll(cluster, ["a", "b"]);
+    expect(await cluster.marked()).not.toContain("b1");
+  });
+});
+
+test("the log says when pods stay ready for a new reason", async () => {
+  const cluster = await after({ silent: "", reports: { b: ["a"] } });
+  cluster.silent.add("a");
+  await cluster.clock.advance(5_000);
+  expect(cluster.warnings).toEqual(
+    [/it answers/, /too few/].map((why) => expect.stringMatching(why)),
+  );
+});
+
 test("each mark is counted once, and has one event", async () => {
   const cluster = new Cluster();
   const registry = new Registry();
@@ -154,6 +212,9 @@ test("each outage gets its own warning, which names ten Services at most", async
 });
 
 describe("a report", () => {
+  const refutedIn = ({ client }: Cluster): readonly ReportId[] =>
+    refutedReportsOf(client.peekAll(configurationStates));
+
   test("of a speaker that is gone causes no warning, and few requests", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.report({ gone: ["a"], b: [neverHeard("c")] });
@@ -172,8 +233,7 @@ describe("a report", () => {
 
   test("is refuted by the second renewal of its own node's Lease", async () => {
     const cluster = clusterWith("a1", "b1");
-    const refuted = (): string[] =>
-      refutedReportsOf(cluster.client.peekAll(configurationStates)).map(({ node }) => node);
+    const refuted = (): string[] => refutedIn(cluster).map(({ node }) => node);
     cluster.silent.add("a");
     await cluster.report({ b: ["a", "c"], c: ["a"] });
     for (const expected of [[], ["c"], ["c"]]) {
@@ -185,14 +245,36 @@ describe("a report", () => {
     expect([refuted(), await cluster.marked()]).toEqual([["a", "a", "c"], []]);
   });
 
-  test("stays refuted for the plugin while other reports come and go", async () => {
+  test("is refuted although other reports keep changing, and so is the next one", async () => {
+    const cluster = clusterWith("a1", "b1");
+    for (const since of ["2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"]) {
+      cluster.since = since;
+      await cluster.report({ b: ["a"] });
+      for (const node of "xyz") {
+        await cluster.report({ gone: [node] });
+        await cluster.runKubelets(10);
+      }
+      expect(refutedIn(cluster)).toEqual([{ node: "a", reporter: "b", since }]);
+
+      cluster.client.put(configurationStates, { metadata: STATE });
+      await cluster.clock.advance(60_000);
+      expect(refutedIn(cluster)).toHaveLength(1);
+      await cluster.report({ b: [] });
+    }
+  });
+
+  test("causes few writes if another program keeps erasing its refutation", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.report({ b: ["a"] });
     await cluster.runKubelets(20);
-    await cluster.report({ gone: ["x"] });
-    cluster.client.put(configurationStates, { metadata: STATE });
-    await cluster.clock.advance(5_000);
-    expect(refutedReportsOf(cluster.client.peekAll(configurationStates))).toHaveLength(1);
+    let writes = 0;
+    for (let turn = 0; turn < 150; turn++) {
+      writes += refutedIn(cluster).length;
+      cluster.client.put(configurationStates, { metadata: STATE });
+      await cluster.clock.advance(2_000);
+    }
+    expect(writes).toBeGreaterThan(5);
+    expect(writes).toBeLessThan(30);
   });
 
   test("counts although the node has no Lease", async () => {
@@ -232,4 +314,17 @@ test.each([
   await cluster.clock.advance(10_000);
   const lists = cluster.client.calls.filter(({ plural }) => plural === "services");
   expect(lists.length).toBeLessThanOrEqual(limit);
+});
+
+test("a pod that was never ready costs few requests while its node is down", async () => {
+  const cluster = await after({ silent: "a" });
+  cluster.setService("broken", ["a2!"]);
+  cluster.client.calls.length = 0;
+  await cluster.clock.advance(10_000);
+  const reads = cluster.client.calls.flatMap(({ verb, name }) =>
+    verb === "get" ? [name?.name] : [],
+  );
+  // The Lease of node a, and the pod a2.
+  expect(new Set(reads)).toEqual(new Set(["a", "a2"]));
+  expect(reads.length).toBeLessThan(30);
 });
