@@ -1,8 +1,8 @@
 /** When the controller acts: at its start and end, in a grace period, and after lost messages. */
 import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
-import { type KubeObject, nodes } from "../../lib/kube/objects.ts";
-import { LateClient } from "../scenarios/late-client-fake.ts";
+import { type KubeObject, namespaces, nodes } from "../../lib/kube/objects.ts";
+import { LateClient, WatchfulClient } from "../scenarios/late-client-fake.ts";
 import { ANNOTATION, oneAddress, type World } from "../scenarios/world-fake.ts";
 import { MAX_WRITES } from "./write-limit.ts";
 
@@ -54,6 +54,36 @@ describe("a controller that starts", () => {
     },
   );
 
+  test("waits a moment for the Nodes, so that it doesn't assign their addresses", async () => {
+    const world = oneAddress("a");
+    world.pool("p", ["10.0.0.1-10.0.0.2"]);
+    const addresses = [{ type: "InternalIP", address: IP }];
+    world.client.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
+    const client = new LateClient(world.client);
+    client.hold("list", "nodes");
+    await world.lead({ client });
+    client.release();
+    await world.settle();
+    expect(world.ip("a")).toBe("10.0.0.2");
+  });
+
+  test("leaves its address to a Service whose request has a typing error", async () => {
+    const world = oneAddress("new");
+    world.service("old", { ingress: [IP], spec: { loadBalancerIP: "10.0.0" } });
+    await world.lead();
+    await world.settle(60_000);
+    expect([world.ip("old"), world.ip("new")]).toEqual([IP, undefined]);
+  });
+
+  test("gives nobody an address that is still in the status of a ClusterIP Service", async () => {
+    const world = oneAddress("new");
+    world.service("old", { ingress: [IP], spec: { type: "ClusterIP" } });
+    const client = new WatchfulClient(world);
+    await world.lead({ client });
+    await world.settle(5_000);
+    expect([world.ip("new"), client.doubled]).toEqual([IP, []]);
+  });
+
   test("continues the grace period of a sharing conflict", async () => {
     const world = oneAddress();
     world.service("a", sharing(80));
@@ -67,12 +97,12 @@ describe("a controller that starts", () => {
     expect([world.ip("a"), world.ip("b")]).toEqual([IP, IP]);
   });
 
-  test("gives a grace period to a sharing key that was removed in its absence", async () => {
+  test.each(["a", "b"])("gives a grace period if %s lost its key in its absence", async (name) => {
     const world = oneAddress();
     world.service("a", sharing(80));
     world.service("b", sharing(81));
     await (await world.lead()).stop();
-    world.change("b", ({ metadata }) => Object.assign(metadata.annotations ?? {}, { [KEY]: "" }));
+    world.change(name, ({ metadata }) => Object.assign(metadata.annotations ?? {}, { [KEY]: "" }));
     await world.lead();
     await world.settle(5_000);
     expect([world.ip("a"), world.ip("b")]).toEqual([IP, IP]);
@@ -113,6 +143,12 @@ describe("a controller that has stopped", () => {
 
 test.each<[string, number, (world: World) => void]>([
   ["the user edits a Service", 50_000, (world) => relabel(world, "b")],
+  ["the user edits a spec", 50_000, (world) => world.change("b", ({ spec }) => (spec.ports = []))],
+  [
+    "the user edits an annotation",
+    50_000,
+    (world) => world.change("b", ({ metadata }) => (metadata.annotations = { [KEY]: "k" })),
+  ],
   ["only statuses change", 31_000, (world) => world.drop("b")],
 ])("if %s after 20 s, a grace period ends after %i ms", async (_, endMs, step) => {
   const world = oneAddress("a");
@@ -139,6 +175,23 @@ test("a second grace period is as long as the first", async () => {
     await world.settle(pauseMs);
   }
 });
+
+test.each([{ "metallb.io/address-pool": "missing" }, { "metallb.io/loadBalancerIPs": "10.9.9.9" }])(
+  "the refusal of %j doesn't use up a later grace period",
+  async (annotations) => {
+    const world = oneAddress();
+    world.service("a", { annotations, ingress: [IP] });
+    world.service("b", { spec: { type: "ClusterIP" } });
+    await world.lead();
+    for (let second = 0; second < 580; second += 20) {
+      relabel(world, "b");
+      await world.settle(20_000);
+    }
+    world.dropPool("p");
+    await world.settle(25_000);
+    expect(world.ip("a")).toBe(IP);
+  },
+);
 
 test("a Service stops reporting a conflict soon after the other one has given way", async () => {
   const world = oneAddress();
@@ -319,4 +372,59 @@ test("of waiting Services of the same age, the first by name is next", async () 
   world.drop("holder");
   await world.settle();
   expect(world.ip("a")).toBe(IP);
+});
+
+test("a Service that loses its only address gets an event", async () => {
+  const world = oneAddress("a");
+  await world.lead();
+  world.dropPool("p");
+  await world.settle(40_000);
+  expect(world.events("a")).toContainEqual(expect.stringMatching(/^ClearAssignment: /));
+});
+
+test("two Services swap their addresses without a refusal of the second request", async () => {
+  const world = oneAddress("a", "b");
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  await world.lead();
+  world.change("a", ({ spec }) => (spec.loadBalancerIP = "10.0.0.2"));
+  await world.settle(5_000);
+  world.change("b", ({ spec }) => (spec.loadBalancerIP = IP));
+  await world.settle(1_100);
+  expect([world.ip("a"), world.ip("b")]).toEqual(["10.0.0.2", IP]);
+  expect(world.events("b").join()).not.toContain("AllocationFailed");
+});
+
+test("a waiting Service shares the address as soon as its port is free", async () => {
+  const world = oneAddress();
+  world.service("a", sharing(80));
+  world.service("b", sharing(80));
+  await world.lead();
+  await world.settle(5_000);
+  world.change("a", ({ spec }) => Object.assign(spec, sharing(81).spec));
+  await world.settle(2_000);
+  expect(world.ip("b")).toBe(IP);
+});
+
+test.each<[string, (world: World) => unknown]>([
+  ["nothing changes", () => {}],
+  ["a namespace is added", ({ client }) => client.put(namespaces, { metadata: { name: "new" } })],
+  [
+    "their namespace keeps its labels",
+    ({ client }) =>
+      client.put(namespaces, { metadata: { name: "default", annotations: { a: "b" } } }),
+  ],
+])("refused Services cause no work if %s", async (_, step) => {
+  const world = oneAddress("waiting");
+  world.pool("q", ["10.1.0.1/32"]);
+  const spec = { loadBalancerIP: "10.9.9.9", ports: [{ port: 80 }] };
+  world.service("shares", { ...sharing(80), spec, ingress: [IP] });
+  world.service("alone", { spec, ingress: ["10.1.0.1"] });
+  await world.lead();
+  await world.settle(5_000);
+  const updates = (): Promise<string> =>
+    world.metrics.registry.getSingleMetricAsString("metallb_k8s_client_updates_total");
+  const before = await updates();
+  step(world);
+  await world.settle(60_000);
+  expect(await updates()).toBe(before);
 });

@@ -107,3 +107,22 @@ test("a refusal gets one event, although the status needs another correction", a
   Object.assign(service.metadata.annotations ?? {}, { [ANNOTATION]: "p" });
   expect(plan(service)).toMatchObject({ patch: {}, events: [] });
 });
+
+test("empty annotations, as Helm charts write them, request and share nothing", async () => {
+  const world = oneAddress();
+  const annotations = { "metallb.io/allow-shared-ip": "", "metallb.io/address-pool": "" };
+  for (const name of ["a", "b"]) world.service(name, { annotations });
+  await world.lead();
+  expect([world.ip("a"), world.ip("b")]).toEqual(["10.0.0.1", undefined]);
+});
+
+test("a Service with one of two addresses doesn't move to a new pool that has both", async () => {
+  const world = oneAddress();
+  world.service("a", {
+    spec: { clusterIPs: ["10.96.0.1", "fd96::1"], ipFamilyPolicy: "PreferDualStack" },
+  });
+  await world.lead();
+  world.pool("q", ["10.1.0.1/32", "fd00::1/128"]);
+  await world.settle(60_000);
+  expect(world.ip("a")).toBe("10.0.0.1");
+});

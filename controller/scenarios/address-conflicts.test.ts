@@ -176,3 +176,13 @@ test("doesn't blame the machine when the user requests another address", async (
   expect(world.ip("a")).toBe("10.0.0.5");
   expect(world.events("a").filter((event) => event.startsWith("ClearAssignment"))).toEqual([]);
 });
+
+test("moves all new Services that share the address", async () => {
+  const world = await cluster();
+  for (const name of ["a", "b"]) {
+    world.service(name, { annotations: { "metallb.io/allow-shared-ip": "k" } });
+  }
+  await world.settle();
+  await conflict(world, "a");
+  expect([world.ip("a"), world.ip("b")]).toEqual(["10.0.0.2", "10.0.0.2"]);
+});
