@@ -99,4 +99,4 @@ bench: setup build ## run all benchmarks, and update docs/contributing/benchmark
 	@$(BIN)/node bench/main.ts --bfd-minutes=30
 
 clean: ## delete everything that was built, except for the cache
-	rm -rf dist test-results
+	rm -rf .stryker dist test-results
