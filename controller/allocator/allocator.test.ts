@@ -104,8 +104,8 @@ describe("automatic assignment", () => {
       pool("a-manual", ["10.1.0.1/32"], { autoAssign: false }),
       pool("b-plain", ["10.2.0.1/32"]),
       pool("c-unordered", ["10.3.0.1/32"], { serviceAllocation: { ...pinned, priority: 0 } }),
-      pool("d-second", ["10.4.0.1/32"], { serviceAllocation: { ...pinned, priority: 20 } }),
-      pool("e-first", ["10.5.0.1/32"], { serviceAllocation: { ...pinned, priority: 10 } }),
+      pool("d-second", ["10.4.0.1/32"], { serviceAllocation: { ...pinned, priority: 1000 } }),
+      pool("e-first", ["10.5.0.1/32"], { serviceAllocation: { ...pinned, priority: 20 } }),
       pool("f-foreign", ["10.6.0.1/32"], {
         serviceAllocation: { ...pinned, priority: 1, namespaces: ["other"] },
       }),

@@ -131,6 +131,14 @@ test("if Nodes have all addresses, the first pool still comes first", () => {
   expect(outcome(allocator, "a")).toBe(IP);
 });
 
+test("a requested address of any range comes before one that another host uses", () => {
+  const allocator = withPool(`${IP}/32`, "10.1.0.1/32");
+  allocator.avoided.add(parseIpAddress(IP), "mac");
+  allocator.recordRequest("a", addresses);
+  allocator.recordRequest("b", ["fd00::1", "10.1.0.1"].map(parseIpAddress));
+  expect(outcome(allocator, "c")).toBe("10.1.0.1");
+});
+
 test("a Node can move from an address outside of the pools into one", () => {
   const allocator = withPool("10.0.0.1-10.0.0.2");
   allocator.recordOtherUse("node1", [parseIpAddress("192.0.2.1")]);

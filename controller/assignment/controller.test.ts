@@ -1,6 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { type CustomResource, configurationStates } from "../../lib/kube/objects.ts";
-import { ANNOTATION, CONDITION, NAMESPACE, oneAddress, World } from "../scenarios/world-fake.ts";
+import {
+  ANNOTATION,
+  CONDITION,
+  DUAL_STACK,
+  NAMESPACE,
+  oneAddress,
+  World,
+} from "../scenarios/world-fake.ts";
 
 describe("assignment", () => {
   test("assigns the lowest addresses by age, with one patch and one event each", async () => {
@@ -81,6 +88,32 @@ describe("Services of others", () => {
     world.service("mine", { spec: { loadBalancerClass: "example.com/herald" } });
     await world.lead({ lbClass: "example.com/herald" });
     expect([world.ip("none"), world.ip("mine")]).toEqual([undefined, "10.0.0.1"]);
+  });
+
+  test("respects the addresses and requests of the class that it serves", async () => {
+    const world = new World();
+    const spec = { loadBalancerClass: "example.com/herald" };
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    world.service("any", { spec });
+    world.service("has", { spec, ingress: ["10.0.0.9"] });
+    world.service("requests", { spec: { ...spec, loadBalancerIP: "10.0.0.1" } });
+    await world.lead({ lbClass: spec.loadBalancerClass });
+    await world.settle();
+    expect([world.ip("has"), world.ip("requests")]).toEqual(["10.0.0.9", "10.0.0.1"]);
+  });
+
+  test("gives a later Service no address or external IP of another class", async () => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1-10.0.0.9", "fd00::1-fd00::9"]);
+    world.service("other", {
+      spec: { loadBalancerClass: "example.com/other", externalIPs: ["10.0.0.2"] },
+      ingress: ["10.0.0.1", "fd00::1"],
+    });
+    await world.lead();
+    await world.settle(5_000);
+    world.service("late", { spec: DUAL_STACK });
+    await world.settle();
+    expect(world.ip("late")).toBe("10.0.0.3,fd00::2");
   });
 
   test("reserves its Services' addresses while it serves another class", async () => {

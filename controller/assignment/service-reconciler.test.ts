@@ -77,7 +77,7 @@ describe("a controller that starts", () => {
 
   test("gives nobody an address that is still in the status of a ClusterIP Service", async () => {
     const world = oneAddress("new");
-    world.service("old", { ingress: [IP], spec: { type: "ClusterIP" } });
+    world.service("old", { ingress: ["fd00::1", IP], spec: { type: "ClusterIP" } });
     const client = new WatchfulClient(world);
     await world.lead({ client });
     await world.settle(5_000);
@@ -427,4 +427,53 @@ test.each<[string, (world: World) => unknown]>([
   step(world);
   await world.settle(60_000);
   expect(await updates()).toBe(before);
+});
+
+test("a pool counts an address that it had kept for a Service that is now deleted", async () => {
+  const world = oneAddress("holder", "waiting");
+  await world.lead();
+  world.pool("p", ["10.9.0.1/32"]);
+  await world.settle(10_000);
+  world.drop("holder");
+  await world.settle(5_000);
+  expect([world.ip("waiting"), world.poolStatus("p").assignedIPv4]).toEqual(["10.9.0.1", 1]);
+});
+
+test.each([
+  { spec: { loadBalancerIP: "10.1.0.1" } },
+  { annotations: { "metallb.io/loadBalancerIPs": "10.1.0.1" } },
+  { annotations: { "metallb.io/address-pool": "q" } },
+])("a Service doesn't move for a request that it has just withdrawn: %j", async (request) => {
+  const world = oneAddress();
+  world.pool("q", ["10.1.0.1/32"]);
+  world.service("holder", { ingress: ["10.1.0.1"] });
+  world.service("a", { ...request, ingress: [IP] });
+  await world.lead();
+  await world.settle(5_000);
+
+  world.change("a", ({ metadata, spec }) => {
+    metadata.annotations = { [ANNOTATION]: "p" };
+    delete spec.loadBalancerIP;
+  });
+  await world.settle(500);
+  world.drop("holder");
+  await world.settle(5_000);
+  expect(world.ip("a")).toBe(IP);
+});
+
+test("a Service keeps its place in line when its labels change", async () => {
+  const world = oneAddress("holder");
+  world.pool("q", ["10.1.0.1/32"]);
+  world.service("first", {
+    annotations: { "metallb.io/address-pool": "p" },
+    ingress: ["10.1.0.1"],
+  });
+  world.service("second");
+  await world.lead();
+  await world.settle(5_000);
+
+  relabel(world, "first");
+  world.drop("holder");
+  await world.settle(5_000);
+  expect(world.ip("first")).toBe(IP);
 });

@@ -38,7 +38,7 @@ describe("serviceAllocation", () => {
   test.each<[string, Partial<ServiceAllocation> | undefined, string]>([
     ["absent", undefined, "a- b- a+ b+"],
     ["a priority alone", { priority: 5 }, "a- b- a+ b+"],
-    ["namespaces alone", { namespaces: ["a"] }, "a- a+"],
+    ["namespaces alone", { namespaces: ["c", "a"] }, "a- a+"],
     ["namespace selectors alone", { namespaceSelectors: [selector({ team: "b" })] }, "b- b+"],
     ["namespace selectors that match none", { namespaceSelectors: [selector({ team: "c" })] }, ""],
     [

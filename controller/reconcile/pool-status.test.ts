@@ -120,6 +120,8 @@ describe("a pool's status", () => {
     const allocator = allocatorWith("10.0.0.0/24");
     const errors = [
       { kind: "IPAddressPool", name: "q", path: "spec.addresses[0]", message: "invalid CIDR" },
+      { kind: "IPAddressPool", name: "q", path: "spec.addresses[1]", message: "empty" },
+      { kind: "IPAddressPool", name: "r", path: "spec", message: "long ".repeat(10_000) },
     ];
     const of = (name: string): string =>
       JSON.stringify(
@@ -127,10 +129,12 @@ describe("a pool's status", () => {
       );
     expect(of("q")).toMatch(
       '"observedGeneration":3,"status":"False","reason":"ConfigurationError",' +
-        '"message":"spec.addresses[0]: invalid CIDR. ' +
+        '"message":"spec.addresses[0]: invalid CIDR; spec.addresses[1]: empty. ' +
         'Herald assigns no addresses of this pool until you correct it."',
     );
     expect(of("p")).toContain('"status":"True","reason":"Accepted"');
+    // The API server refuses a longer message.
+    expect(of("r").length).toBeLessThan(32_768);
   });
 });
 
@@ -150,7 +154,7 @@ const OVERLAP = { ...ERROR, isConflict: true } as const;
 
 test.each([
   ["was never valid", [], [ERROR], "no addresses"],
-  ["overlaps another", ["10.0.0.0/24"], [OVERLAP], "the rest"],
+  ["overlaps another", ["10.0.0.0/24"], [OVERLAP, { ...ERROR, name: "q" }], "the rest"],
   ["has become invalid", ["10.0.0.0/24"], [OVERLAP, ERROR], "as it was before"],
 ])("a pool that %s says which of its addresses still work", (_, ranges, errors, expected) => {
   const view = { allocator: allocatorWith(...ranges), errors };

@@ -21,11 +21,19 @@ test("an event names the second address of a Service when it arrives", async () 
   ]);
 });
 
-test("a deprecated annotation gets a warning that names its replacement", async () => {
+test("each deprecated annotation gets a warning that names its replacement", async () => {
   const world = oneAddress();
-  world.service("a", { annotations: { "metallb.universe.tf/address-pool": "p" } });
+  world.service("a", {
+    annotations: {
+      "metallb.universe.tf/address-pool": "p",
+      "metallb.universe.tf/allow-shared-ip": "k",
+    },
+  });
   await world.lead();
-  expect(world.events("a").at(-1)).toMatch(/^deprecatedAnnotation: .*metallb.io\/address-pool/);
+  expect(world.events("a").slice(1)).toEqual([
+    expect.stringMatching(/^deprecatedAnnotation: .*metallb.io\/address-pool/),
+    expect.stringMatching(/^deprecatedAnnotation: .*metallb.io\/allow-shared-ip/),
+  ]);
 });
 
 test("the refusal of a Service points out its misspelled annotation", async () => {
@@ -68,8 +76,10 @@ test.each([
 
 test("the removal of an intruder's address can't hit a new Service of the same name", () => {
   const intruder: Service = { metadata: { name: "a", uid: "old" }, spec: {} };
-  const patch = forAnyVersion({ metadata: { resourceVersion: "1" }, status: {} }, intruder);
-  expect(patch.metadata).toEqual({ uid: "old" });
+  const annotations = { [ANNOTATION]: null };
+  const metadata = { resourceVersion: "1", annotations };
+  const patch = forAnyVersion({ metadata, status: {} }, intruder);
+  expect(patch.metadata).toEqual({ uid: "old", annotations });
 });
 
 function plan(service: Service, allocator = new Allocator()): ReturnType<typeof planService> {

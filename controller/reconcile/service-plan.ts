@@ -252,7 +252,9 @@ function lossEvents(
   for (const address of lost) {
     const owner = allocator.poolOf(address) ?? pool;
     const requestsOtherPool = pool !== undefined && pool !== owner;
-    const requestsOtherIp = addresses.length > 0 && !includesAddress(addresses, address);
+    const requestsOtherIp = addresses.some(
+      ({ family, value }) => family === address.family && value !== address.value,
+    );
     if (requestsOtherPool || requestsOtherIp) continue;
     const why = allocator.validate(request, [address])?.message ?? conflictOn(address, allocator);
     if (why === undefined) continue;

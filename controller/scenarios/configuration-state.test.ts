@@ -52,6 +52,14 @@ describe("the controller's ConfigurationState", () => {
     expect(state(world)?.status).toMatchObject(VALID);
   });
 
+  test("shows the load balancer class and the warnings of the chart", async () => {
+    const world = new World();
+    await world.lead({ lbClass: "example.com/herald", chartWarnings: "unknown value" });
+    expect(state(world)?.status).toMatchObject({
+      settings: { loadBalancerClass: "example.com/herald", chartWarnings: "unknown value" },
+    });
+  });
+
   test("without any pool the configuration is valid", async () => {
     const world = new World();
     await world.lead();

@@ -153,3 +153,14 @@ test("a brief contest has brief pauses, however long the controller has run", as
   await world.settle(10_000);
   expect(world.ip("a")).toBe("10.0.0.1");
 });
+
+test("a controller that has stopped reports no contest", async () => {
+  const world = oneAddress("a");
+  const controller = await world.lead({ client: rival(world, () => true) });
+  await world.settle(500);
+  expect(world.warnings).toEqual(["statusContested"]);
+  await controller.stop();
+  const before = world.patches("configurationstates");
+  await world.settle(5_000);
+  expect(world.patches("configurationstates")).toBe(before);
+});

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { World } from "./world-fake.ts";
+import { DUAL_STACK, IPV6_ONLY, World } from "./world-fake.ts";
 
 test.each([
   ["10.0.0.6", "PreferDualStack", ["10.0.0.1-10.0.0.9"], "10.0.0.6", "True Assigned"],
@@ -70,13 +70,7 @@ test.each([
   const world = new World();
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
   world.pool("q", other);
-  world.service("s", {
-    spec: {
-      clusterIPs: ["10.96.0.9", "fd01::9"],
-      ipFamilies: ["IPv4", "IPv6"],
-      ipFamilyPolicy: "PreferDualStack",
-    },
-  });
+  world.service("s", { spec: DUAL_STACK });
   await world.lead();
   expect(world.ip("s")).toBe("10.0.0.1,fd00::1");
   world.pool("p", rest);
@@ -95,15 +89,11 @@ test.each([
   const world = new World();
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
   world.service("four");
-  world.service("six", { spec: { clusterIPs: ["fd01::8"], ipFamilies: ["IPv6"] } });
+  world.service("six", { spec: IPV6_ONLY });
   await world.lead();
   world.service("s", {
     annotations: { "metallb.io/loadBalancerIPs": `${other},10.0.0.1` },
-    spec: {
-      clusterIPs: ["10.96.0.9", "fd01::9"],
-      ipFamilies: ["IPv4", "IPv6"],
-      ipFamilyPolicy: "PreferDualStack",
-    },
+    spec: DUAL_STACK,
   });
   await world.settle();
   expect(world.ip("s")).toBeUndefined();
@@ -129,3 +119,56 @@ test("a refused Service reports it when another takes the address that it reques
   await world.settle();
   expect(world.condition("s")).toBe("False AddressInUse");
 });
+
+/** The Service "s" has both addresses of the pool "p". */
+async function holderOfBoth(requested = ""): Promise<World> {
+  const world = new World();
+  world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
+  world.service("s", {
+    annotations: { "metallb.io/loadBalancerIPs": requested },
+    spec: DUAL_STACK,
+  });
+  await world.lead();
+  expect(world.events("s")).toEqual(['IPAllocated: Assigned IP ["10.0.0.1" "fd00::1"]']);
+  return world;
+}
+
+test("both addresses of a deleted Service go to waiting Services at once", async () => {
+  const world = await holderOfBoth();
+  world.service("four");
+  world.service("six", { spec: IPV6_ONLY });
+  await world.settle();
+  world.drop("s");
+  await world.settle(4);
+  expect([world.ip("four"), world.ip("six")]).toEqual(["10.0.0.1", "fd00::1"]);
+});
+
+test("a new IPv6 range serves the Service first that had an address of the old one", async () => {
+  const world = await holderOfBoth();
+  world.service("six", { spec: IPV6_ONLY });
+  world.pool("p", ["10.0.0.0/24", "fd00::2/128"]);
+  await world.settle(60_000);
+  expect([world.ip("s"), world.ip("six")]).toEqual(["10.0.0.1,fd00::2", undefined]);
+});
+
+test("a request for an address of a new IPv6 range doesn't wait for the grace period", async () => {
+  const world = await holderOfBoth("10.0.0.1,fd00::1");
+  world.pool("p", ["10.0.0.1/32", "fd00::2/128"]);
+  world.change("s", ({ metadata }) => {
+    metadata.annotations = { "metallb.io/loadBalancerIPs": "10.0.0.1,fd00::2" };
+  });
+  await world.settle(5_000);
+  expect(world.ip("s")).toBe("10.0.0.1,fd00::2");
+});
+
+test.each(["10.0.0.1", "10.0.0.2"])(
+  "a Service that requests only %s is told why it loses its IPv6 address",
+  async (requested) => {
+    const world = await holderOfBoth();
+    world.change("s", ({ spec }) => (spec.loadBalancerIP = requested));
+    world.pool("p", ["10.0.0.0/24"]);
+    await world.settle(60_000);
+    expect(world.ip("s")).toBe(requested);
+    expect(world.events("s")).toContainEqual(expect.stringMatching(/^ClearAssignment: .*fd00::1/));
+  },
+);

@@ -43,6 +43,15 @@ test("automatic assignment doesn't join an IP on which any Service has other nod
   expect(world.ip("dns")).toBe(SECOND);
 });
 
+test("Local Services share an IP automatically only if they select the same pods", async () => {
+  const world = await start();
+  world.service("http", { annotations: KEY, spec: local(80) });
+  world.service("https", { annotations: KEY, spec: { ...local(80), ports: [{ port: 443 }] } });
+  world.service("mail", { annotations: KEY, spec: local(25) });
+  await world.settle();
+  expect(["http", "https", "mail"].map((name) => world.ip(name))).toEqual([FIRST, FIRST, SECOND]);
+});
+
 test.each([
   ["a younger", 2],
   ["an older", 0],

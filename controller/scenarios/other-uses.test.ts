@@ -2,9 +2,9 @@
 import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { nodes } from "../../lib/kube/objects.ts";
-import { World } from "./world-fake.ts";
+import { DUAL_STACK, World } from "./world-fake.ts";
 
-const externalIPs = ["10.0.0.1"];
+const externalIPs = ["192.0.2.9", "10.0.0.1"];
 const SHARING = { "metallb.io/allow-shared-ip": "key" };
 
 function withPool(range = "10.0.0.1-10.0.0.2"): World {
@@ -16,7 +16,9 @@ function withPool(range = "10.0.0.1-10.0.0.2"): World {
 function putNode(world: World, address: string): void {
   const addresses = [
     { type: "Hostname", address: "node1" },
+    { type: "InternalIP", address: "192.0.2.1" },
     { type: "ExternalIP", address },
+    { type: "ExternalIP", address: "2001:db8::1" },
   ];
   world.client.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
 }
@@ -79,6 +81,15 @@ describe.each([
       expect(world.events("shop").join()).not.toContain("AddressUsedElsewhere");
     },
   );
+});
+
+test("a Service is also warned if a Node has its second IP", async () => {
+  const world = new World();
+  world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
+  putNode(world, "fd00::1");
+  world.service("shop", { spec: DUAL_STACK });
+  await world.lead();
+  expect(world.events("shop").at(-1)).toMatch(/^AddressUsedElsewhere: .*fd00::1/);
 });
 
 test("a Service can get its own external IP, and share it", async () => {

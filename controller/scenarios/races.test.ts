@@ -286,7 +286,8 @@ describe("what lags or comes late", () => {
   test("the ConfigurationState belongs to the ReplicaSet, so it outlives all pods", async () => {
     const world = oneAddress("a");
     const owner = { apiVersion: "apps/v1", kind: "ReplicaSet", name: "controller-1", uid: "u2" };
-    const metadata = { namespace: NAMESPACE, name: "me", uid: "u1", ownerReferences: [owner] };
+    const ownerReferences = [{ ...owner, controller: true, blockOwnerDeletion: true }];
+    const metadata = { namespace: NAMESPACE, name: "me", uid: "u1", ownerReferences };
     world.client.put(pods, { metadata });
     await world.lead({ podName: "me" });
     const [state] = world.client.peekAll(configurationStates);

@@ -1,7 +1,7 @@
 /** After a restore or a first GitOps sync, objects arrive in any order. */
 import { describe, expect, test } from "vitest";
 import { services } from "../../lib/kube/objects.ts";
-import { oneAddress, World } from "./world-fake.ts";
+import { DUAL_STACK, oneAddress, World } from "./world-fake.ts";
 
 const FIRST = { spec: { loadBalancerIP: "10.0.0.1" } };
 
@@ -73,7 +73,7 @@ describe("a request that can't be met", () => {
   test("no longer counts after its Service is deleted", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
-    world.service("tenant", refused);
+    world.service("tenant", { annotations: { "metallb.io/loadBalancerIPs": "fd00::1,10.0.0.1" } });
     world.service("before");
     await world.lead();
     world.drop("tenant");
@@ -135,13 +135,25 @@ describe("an IP that another program copies to a second Service while no control
       expect(world.ip("copy")).not.toBe("10.0.0.1");
       await world.settle(60_000);
       expect(world.ip("owner")).toBe("10.0.0.1");
+      // The owner didn't lose the IP in between either.
+      expect(world.events("owner").join()).not.toContain("IPAllocated");
     });
+  });
+
+  test("stays with a newer owner that has two IPs", async () => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1-10.0.0.9", "fd00::1/128"]);
+    world.service("owner", { created: 2, spec: DUAL_STACK });
+    await (await world.lead()).stop();
+    world.service("copy", { created: 1, ingress: ["10.0.0.1"] });
+    await world.lead();
+    expect([world.ip("owner"), world.ip("copy")]).toEqual(["10.0.0.1,fd00::1", "10.0.0.2"]);
   });
 
   test("stays with the older Service if the whole status is a copy", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
-    world.service("owner");
+    world.service("owner", { annotations: sharing("") });
     await (await world.lead()).stop();
     const { metadata, status = {} } = world.get("owner");
     world.service("copy", { annotations: { ...metadata.annotations } });

@@ -1,11 +1,17 @@
 /** A tenant tries to get another namespace's traffic, or to mislead an administrator. */
 import { expect, test } from "vitest";
-import { namespaces, type Service, services } from "../../lib/kube/objects.ts";
-import { World } from "./world-fake.ts";
+import {
+  ipAddressPools,
+  namespaces,
+  type Service,
+  services,
+  speakerStatuses,
+} from "../../lib/kube/objects.ts";
+import { DUAL_STACK, IPV6_ONLY, World } from "./world-fake.ts";
 
 const SHARED = "10.0.0.1";
 const KEY = "metallb.io/allow-shared-ip";
-const THIEF = { namespace: "tenant", name: "thief" };
+const THIEF = { namespace: "default-2", name: "thief" };
 /** Much shorter than the quiet period after a change (milliseconds). */
 const AT_ONCE_MS = 100;
 
@@ -106,3 +112,50 @@ test.each([{}, { "metallb.io/loadBalancerIPs": SHARED }])(
     expect(texts).not.toContain("curl");
   },
 );
+
+test("a tenant also loses its second IP at once, and with a load balancer class", async () => {
+  const world = new World();
+  const loadBalancerClass = "example.com/herald";
+  const annotations = { [KEY]: "k" };
+  world.client.put(namespaces, { metadata: { name: THIEF.namespace } });
+  world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
+  world.service("web", { annotations, spec: { ...IPV6_ONLY, ...PORT_80, loadBalancerClass } });
+  world.client.put(services, {
+    metadata: { ...THIEF, annotations },
+    spec: { ...DUAL_STACK, type: "LoadBalancer", loadBalancerClass },
+  });
+  const ingress = (): unknown => world.client.peek(services, THIEF)?.status?.loadBalancer?.ingress;
+  await world.lead({ lbClass: loadBalancerClass });
+  expect(ingress()).toHaveLength(2);
+
+  changeThief(world, PORT_80);
+  await world.settle(AT_ONCE_MS);
+  expect(ingress()).toMatchObject([{ ip: "10.0.0.1" }]);
+});
+
+test("a pool and a conflict report in a tenant's namespace have no effect", async () => {
+  const world = new World();
+  const metadata = { namespace: THIEF.namespace, name: "a" };
+  const addressConflicts = [{ address: "10.0.0.1", mac: "02:00:00:00:00:09" }];
+  world.client.put(ipAddressPools, { metadata, spec: { addresses: ["192.0.2.1/32"] } });
+  world.client.put(speakerStatuses, { metadata, status: { addressConflicts } });
+  world.pool("p", ["10.0.0.1-10.0.0.9"]);
+  await world.lead();
+  world.service("web");
+  await world.settle();
+  expect(world.ip("web")).toBe("10.0.0.1");
+});
+
+test.each([
+  ["a similar namespace", { namespaces: ["def", "default-2"] }],
+  ["namespaces with its label", { namespaceSelectors: [{ matchLabels: { of: "service" } }] }],
+  ["Services with its namespace's label", { serviceSelectors: [{ matchLabels: { team: "red" } }] }],
+])("a Service can't use a pool for %s", async (_, serviceAllocation) => {
+  const world = new World();
+  world.client.put(namespaces, { metadata: { name: "default", labels: { team: "red" } } });
+  world.pool("p", ["10.0.0.1/32"], { serviceAllocation });
+  world.service("a", { annotations: { "metallb.io/address-pool": "p" } });
+  world.change("a", ({ metadata }) => (metadata.labels = { of: "service" }));
+  await world.lead();
+  expect(world.condition("a")).toBe("False PoolNotAllowed");
+});

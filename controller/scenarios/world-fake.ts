@@ -1,6 +1,5 @@
 /** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
 
-import type { KubeClient } from "../../lib/kube/client.ts";
 import { EventRecorder } from "../../lib/kube/event-recorder.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import {
@@ -15,7 +14,7 @@ import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
-import { Controller } from "../assignment/controller.ts";
+import { Controller, type ControllerOptions } from "../assignment/controller.ts";
 
 /** Herald's own namespace. */
 export const NAMESPACE = "metallb-system";
@@ -23,6 +22,18 @@ export const NAMESPACE = "metallb-system";
 export const ANNOTATION = "metallb.io/ip-allocated-from-pool";
 /** The condition that the controller writes on Services. */
 export const CONDITION = "metallb.io/AddressAssigned";
+
+/** The spec of a Service that takes an address of each family. */
+export const DUAL_STACK: Service["spec"] = {
+  clusterIPs: ["10.96.0.9", "fd01::9"],
+  ipFamilies: ["IPv4", "IPv6"],
+  ipFamilyPolicy: "PreferDualStack",
+};
+export const IPV6_ONLY: Service["spec"] = { clusterIPs: ["fd01::8"], ipFamilies: ["IPv6"] };
+
+type StartOptions = Partial<
+  Pick<ControllerOptions, "client" | "lbClass" | "chartWarnings" | "podName">
+>;
 
 /**
  * An API server, a clock that only `pass` moves, and the controllers that were started. Services
@@ -45,7 +56,7 @@ export class World {
   }
 
   /** Starts a standby. */
-  start(options: { lbClass?: string; client?: KubeClient; podName?: string } = {}): Controller {
+  start(options: StartOptions = {}): Controller {
     const { clock } = this;
     const client = options.client ?? this.client;
     const random = seededRandom(this.#seed++);
@@ -73,6 +84,7 @@ export class World {
       metrics,
       namespace: NAMESPACE,
       lbClass: options.lbClass,
+      chartWarnings: options.chartWarnings,
       podName: options.podName,
     });
     this.#controllers.push(controller);
@@ -80,9 +92,7 @@ export class World {
   }
 
   /** Starts a controller that leads. */
-  async lead(
-    options: { lbClass?: string; client?: KubeClient; podName?: string } = {},
-  ): Promise<Controller> {
+  async lead(options: StartOptions = {}): Promise<Controller> {
     const controller = this.start(options);
     void controller.lead();
     await this.settle();
