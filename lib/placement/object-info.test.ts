@@ -39,6 +39,7 @@ test.each<[string, Partial<Service>, Partial<ServiceInfo>]>([
   ],
   ["its labels", { metadata: { ...metadata, labels: { a: "b" } } }, { labels: { a: "b" } }],
   ["the policy Local", { spec: { externalTrafficPolicy: "Local" } }, { localTraffic: true }],
+  ["the policy Cluster", { spec: { externalTrafficPolicy: "Cluster" } }, { localTraffic: false }],
   ["its preferred node", annotated(PREFERRED_NODE, "a"), { preferredNode: "a" }],
   ["its pool", annotated("metallb.io/ip-allocated-from-pool", "p"), { pool: "p" }],
   [
@@ -77,8 +78,11 @@ test.each([
 });
 
 test("probes come from the source ranges that the Service allows", () => {
-  const spec = { ports: [UDP], loadBalancerSourceRanges: ["0.0.0.0/0", "10.1.0.0/16", "::/0"] };
-  expect(serviceInfo({ metadata, spec }).sample?.clients).toEqual(["10.1.0.0"]);
+  const spec = {
+    ports: [UDP],
+    loadBalancerSourceRanges: ["0.0.0.0/0", "10.1.0.0/16", "::/0", " fd00::/64"],
+  };
+  expect(serviceInfo({ metadata, spec }).sample?.clients).toEqual(["10.1.0.0", "fd00::"]);
 });
 
 test.each([
@@ -103,20 +107,23 @@ test("placement sees the labels and the cordon of a Node", () => {
 });
 
 test("a slice gives its endpoints only to the Service that its label names", () => {
-  const conditions = { ready: false, serving: true, terminating: true };
+  const conditions = { ready: false, serving: false, terminating: true };
+  const starting = { ready: false, serving: false, terminating: false };
   const slice: EndpointSlice = {
     metadata: { ...metadata, labels: { [SERVICE_NAME_LABEL]: "api" } },
     addressType: "IPv4",
     endpoints: [
       { addresses: [], nodeName: "a", conditions, targetRef: { name: "my-api-5d9c-x7k2p" } },
-      { addresses: [] },
+      { addresses: [], conditions: starting },
+      { addresses: [], conditions: { serving: true } },
       // A tenant can write such a reference.
       { addresses: [], targetRef: {} },
     ],
   };
   expect(endpointInfo(slice)).toEqual([
     { nodeName: "a", ...conditions, replicaSet: "my-api-5d9c" },
-    {},
+    starting,
+    { serving: true },
     {},
   ]);
   expect(isSliceOfAny(slice, new Set(["shop/api"]))).toBe(true);

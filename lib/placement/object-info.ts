@@ -38,9 +38,10 @@ function sampleOf({
   ports = [],
   loadBalancerSourceRanges = [],
 }: Service["spec"]): ClientSample | undefined {
+  // Kubernetes allows spaces around a range.
   // 0.0.0.0/0 and ::/0 begin with an address that no client can have.
   const clients = loadBalancerSourceRanges
-    .map((range) => range.split("/", 1).join())
+    .map((range) => range.trim().split("/", 1).join())
     .filter((first) => first !== "0.0.0.0" && first !== "::");
   const samples = ports.flatMap(({ protocol = "TCP", port }) =>
     protocol === "SCTP" ? [] : [{ protocol, port, clients }],
