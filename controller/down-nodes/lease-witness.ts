@@ -116,6 +116,8 @@ export class LeaseWitness {
     // Select the reports before the request, because the response says nothing about a silence that
     // begins later.
     const open = [...this.#observations.values()].filter(({ id }) => id.node === node);
+    // The queue retries a failed read, also after the last report has ended.
+    if (open.length === 0) return "done";
     try {
       const { spec } = await client.get(leases, { namespace: LEASE_NAMESPACE, name: node });
       for (const { renewals } of open.filter(({ isRefuted }) => !isRefuted)) {

@@ -1,6 +1,7 @@
 /** When a node counts as down, and what the user learns about it. */
 import { Registry } from "@prometheus-io/client";
 import { describe, expect, test } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
 import { configurationStates, leases, pods, speakerStatuses } from "../../lib/kube/objects.ts";
 import { refutedReportsOf, type ReportId } from "../../lib/status/down-nodes.ts";
 import { Cluster, clusterWith, NAMESPACE, neverHeard, STATE } from "./cluster-fake.ts";
@@ -22,7 +23,12 @@ async function after(given: Case): Promise<Cluster> {
   for (const node of notReady) cluster.setNode(node, "Unknown");
   for (const name of withoutSpeaker) cluster.client.remove(pods, { namespace: NAMESPACE, name });
   for (const node of silent) cluster.silent.add(node);
-  cluster.start({ podName: "b" });
+  const labels = { "app.kubernetes.io/component": "controller" };
+  cluster.client.put(pods, {
+    metadata: { namespace: NAMESPACE, name: "controller", labels },
+    spec: { nodeName: "b" },
+  });
+  cluster.start({ podName: "controller" });
   await cluster.report(reports ?? { b: ["a"], c: ["a"] }, 2_000);
   return cluster;
 }
@@ -32,6 +38,14 @@ describe("the pods of a reported node", () => {
 
   test.each<[string, Case]>([
     ["it's one of two nodes", { nodes: "ab", silent: "a" }],
+    [
+      "it's one of two nodes, and has reported a former third",
+      { nodes: "ab", silent: "a", reports: { a: ["gone"], b: ["a"] } },
+    ],
+    [
+      "only one speaker of the lost half has reported the other half",
+      { nodes: "abcd", silent: "ad", reports: { a: ["b"], b: ["a", "d"], c: ["a", "d"] } },
+    ],
     ["exactly half of the nodes are lost", { nodes: "abcd", silent: "a", notReady: "d" }],
     [
       "it has reported the larger side",
@@ -76,6 +90,11 @@ describe("the pods of a reported node", () => {
       "most nodes are down or not ready",
       { nodes: "abcde", silent: "a", notReady: "de" },
       /more than half/,
+    ],
+    [
+      "the speakers agree only about another node",
+      { nodes: "abcde", silent: "ad", reports: { b: ["a", "d"], c: ["d"] } },
+      /too few/,
     ],
     ["half of the speakers report it", { nodes: "abcde", silent: "a" }, /too few/],
     [
@@ -163,12 +182,78 @@ describe("when a second node goes down", () => {
     expect(await cluster.serving()).toEqual(["a1", "c1"]);
   });
 
+  test("and returns, the pods of the first one stay with their live kubelet", async () => {
+    const cluster = await firstOutage();
+    cluster.setService("web", ["a1", "b1", "c1"]);
+    await reportAll(cluster, ["a", "b"]);
+    await reportAll(cluster, ["a"]);
+    expect(await cluster.serving()).toEqual(["a1", "b1", "c1"]);
+  });
+
+  test("only the node that turns out to be unreachable gets its pods back", async () => {
+    const cluster = await firstOutage();
+    await reportAll(cluster, ["a", "b"]);
+    for (let renewal = 0; renewal < 2; renewal++) {
+      cluster.renewLease("a");
+      await cluster.clock.advance(10_000);
+    }
+    expect(await cluster.serving()).toEqual(["a1", "c1"]);
+
+    cluster.processes.set("b", "second");
+    await reportAll(cluster, ["a"]);
+    expect(await cluster.serving()).toEqual(["a1", "c1"]);
+  });
+
   test("its pods stay ready if the admission policy has gone since", async () => {
     const cluster = await firstOutage();
     cluster.hasPolicy = false;
     await reportAll(cluster, ["a", "b"]);
     expect(await cluster.marked()).not.toContain("b1");
   });
+});
+
+describe("a tenant's namespace", () => {
+  const namespace = "tenant";
+
+  test("can't report a node", async () => {
+    const cluster = await after({ silent: "a", reports: { b: ["a"] } });
+    const status = { downNodes: [{ node: "a", since: cluster.since }] };
+    cluster.client.put(speakerStatuses, { metadata: { namespace, name: "c" }, status });
+    await cluster.clock.advance(3_000);
+    expect(await cluster.marked()).toEqual([]);
+  });
+
+  test("can neither add voters nor refute reports", async () => {
+    const cluster = clusterWith("a1", "b1");
+    const { client, since } = cluster;
+    const speaker = client.peek(pods, { namespace: NAMESPACE, name: "b" }) ?? expect.unreachable();
+    for (const name of "xy") {
+      const metadata = { ...speaker.metadata, namespace, name };
+      client.put(pods, { ...speaker, metadata, spec: { nodeName: name } });
+    }
+
+    const refutedReports = ["b", "c"].map((reporter) => ({ node: "a", reporter, since }));
+    client.remove(configurationStates, STATE);
+    client.put(configurationStates, {
+      metadata: { ...STATE, namespace },
+      status: { refutedReports },
+    });
+
+    await cluster.powerOffA();
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
+});
+
+test("the metric shows no node that one speaker reports, or that is unreachable", async () => {
+  const cluster = new Cluster();
+  const registry = new Registry();
+  cluster.start({ registry });
+  await cluster.report({ b: ["a"] });
+  expect(await registry.metrics()).not.toContain("herald_node_down{");
+
+  await cluster.report({ c: ["a"] });
+  await cluster.runKubelets(30);
+  expect(await registry.metrics()).not.toContain("herald_node_down{");
 });
 
 test("the log says when pods stay ready for a new reason", async () => {
@@ -275,6 +360,15 @@ describe("a report", () => {
     }
     expect(writes).toBeGreaterThan(5);
     expect(writes).toBeLessThan(30);
+  });
+
+  test("that has ended causes no more requests for a Lease that RBAC hides", async () => {
+    const cluster = clusterWith("a1", "b1");
+    const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
+    cluster.client.failNext({ verb: "get", plural: "leases", times: Infinity, error });
+    await cluster.report({ b: ["a"] });
+    await cluster.report({ b: [] });
+    expect(await cluster.laterRequests()).toBe(0);
   });
 
   test("counts although the node has no Lease", async () => {
