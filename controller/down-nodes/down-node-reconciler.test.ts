@@ -16,7 +16,9 @@ import { Cluster, clusterWith, NAMESPACE, neverHeard, ownedBy, STATE } from "./c
 describe("the pods of a node that is down", () => {
   test("leave the slices that Kubernetes manages, without kube-controller-manager", async () => {
     const cluster = clusterWith("a1", "b1");
-    cluster.setService("foreign", ["a2", "b2"], {});
+    cluster.setService("foreign", ["a2", "b2"], {
+      "endpointslice.kubernetes.io/managed-by": "mesh",
+    });
     await cluster.powerOffA();
     expect(await cluster.marked()).toEqual(["a1", "a2"]);
     expect(await cluster.serving()).toEqual(["b1"]);
@@ -185,7 +187,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.marked()).toEqual([]);
   });
 
-  test("leave their slices soon, although another namespace forges many endpoints", async () => {
+  test("leave and return soon, although another namespace forges many endpoints", async () => {
     const cluster = clusterWith("a1", "b1");
     const metadata = { namespace: "tenant", name: "forged" };
     cluster.client.put(services, { metadata, spec: {} });
@@ -199,13 +201,16 @@ describe("the pods of a node that is down", () => {
       })),
     });
     const get = cluster.client.get.bind(cluster.client);
-    const slow = vi.spyOn(cluster.client, "get").mockImplementation(async (...args) => {
-      await sleep(cluster.clock, 50);
+    vi.spyOn(cluster.client, "get").mockImplementation(async (...args) => {
+      if (args[0] === pods) await sleep(cluster.clock, 50);
       return get(...args);
     });
     await cluster.powerOffA();
-    slow.mockRestore();
     expect(await cluster.serving()).toEqual(["b1"]);
+
+    cluster.silent.clear();
+    await cluster.report({ b: [], c: [] });
+    expect(await cluster.serving()).toEqual(["a1", "b1"]);
   });
 
   test("leave their slices in several passes if one namespace has many", async () => {
@@ -269,19 +274,21 @@ describe("a pod on a node that is down", () => {
   test.each([
     ["is current", { pod: "2", updated: 1 }, true],
     ["is outdated", { pod: "1", updated: 2 }, false],
+    ["is outdated, like all others", { pod: "1", updated: 0 }, false],
     ["is current again after a rollback", { pod: "1", updated: 3 }, true],
     ["is outdated, but the status is too", { pod: "1", updated: 3, observed: 1 }, false],
     ["is current, but RBAC hides that", { pod: "2", updated: 3, isHidden: true }, false],
   ])("of a DaemonSet, if it %s", async (_, facts, expected) => {
-    const { pod, updated, observed, isHidden } = { observed: 2, isHidden: false, ...facts };
+    const { pod, updated, observed, isHidden } = { observed: 5, isHidden: false, ...facts };
     const cluster = new Cluster();
     const annotations = { "deprecated.daemonset.template.generation": "2" };
     const { metadata } = cluster.client.put(daemonSets, {
-      metadata: { namespace: "default", name: "a", annotations, generation: 2 },
+      metadata: { namespace: "default", name: "a", annotations, generation: 5 },
       status: {
         observedGeneration: observed,
         desiredNumberScheduled: 3,
-        updatedNumberScheduled: updated,
+        // The API server omits a zero.
+        ...(updated > 0 && { updatedNumberScheduled: updated }),
       },
     });
     const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });

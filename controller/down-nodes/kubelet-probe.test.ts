@@ -42,6 +42,24 @@ describe("the probe of a kubelet", () => {
     expect(await probe(delays, nodeAt("192.0.2.1", "2001:db8::1"))).toBe(expected);
   });
 
+  test.each([
+    ["another suspect answers at once", { a: 2, b: 0 }, []],
+    ["they go to the node for comparison", { control: 2 }, ["a", "b"]],
+  ])("outlasts two lost packets if %s", async (_, losses, expected) => {
+    const clock = new FakeClock();
+    const toLose = new Map(Object.entries(losses));
+    const tcpProbe: TcpProbe = ({ host }, _signal, onAnswer) => {
+      const left = toLose.get(host) ?? Infinity;
+      if (left === 0) onAnswer();
+      else toLose.set(host, left - 1);
+    };
+
+    const suspects = ["a", "b"].map((name) => ({ ...nodeAt(name), metadata: { name } }));
+    const silent = silentNodes({ suspects, controls: [nodeAt("control")] }, { clock, tcpProbe });
+    await clock.advance(2_000);
+    expect(await silent).toEqual(new Set(expected));
+  });
+
   test("is inconclusive for a Node without an address", async () => {
     expect(await probe({ control: 1 }, nodeAt())).toBe("inconclusive");
     expect(await probe({ control: 1 }, { metadata: { name: "node" } })).toBe("inconclusive");
@@ -85,6 +103,18 @@ describe("the probe of a kubelet", () => {
     probeByTcp({ host: "127.0.0.1", port: 1 }, new AbortController().signal, onAnswer);
     await settle();
     expect(onAnswer).toHaveBeenCalledTimes(Number(expected));
+  });
+
+  test("leaves no connection open", async () => {
+    const server = createServer().listen(0, "127.0.0.1");
+    onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+
+    const abort = new AbortController();
+    probeByTcp({ host: "127.0.0.1", port }, abort.signal, () => abort.abort());
+    const [socket] = await once(server, "connection");
+    await expect(once(socket, "close")).resolves.toBeDefined();
   });
 
   test("takes an open port and a closed one for an answer", async () => {

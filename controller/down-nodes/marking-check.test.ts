@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import tls from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
 import {
   reportsDown,
@@ -29,6 +30,8 @@ import { MarkingCheck } from "./marking-check.ts";
 
 const namespace = "metallb-system";
 const HOUR_MS = 3_600_000;
+const MARK = { verb: "patch", resource: "pods", subresource: "status" };
+const BYPASS = { verb: "bypass", group: "metallb.io", resource: "admissionpolicies" };
 const OLD = { message: "An old cause.", nextStep: "An old cure." };
 
 /** Nodes are given by their numbers. The controller "own" runs on node1, and "other" on node2. */
@@ -40,7 +43,7 @@ interface Setup {
   readonly speakers?: readonly number[];
   readonly statuses?: readonly CustomResource[];
   /** What RBAC allows. */
-  readonly verbs?: readonly string[];
+  readonly permissions?: readonly object[];
   readonly stored?: object;
 }
 
@@ -53,7 +56,7 @@ class Scene {
 
   constructor(setup: Setup) {
     const { client, clock } = this;
-    const { size = 3, speakers = [1, 2], verbs = ["patch"], stored = {} } = setup;
+    const { size = 3, speakers = [1, 2], permissions = [MARK], stored = {} } = setup;
     this.closed = setup.closed ?? [];
     for (let node = 1; node <= size; node++) this.#addNode(node, setup);
     for (const node of speakers) this.#addPod(`speaker${node}`, "speaker", node);
@@ -65,7 +68,11 @@ class Scene {
     client.put(configurationStates, resource("controller", {}, { markingObstacles: stored }));
     client.onReview(selfSubjectAccessReviews, (review) => ({
       ...review,
-      status: { allowed: verbs.includes(review.spec.resourceAttributes?.verb ?? "") },
+      status: {
+        allowed: permissions.some((each) =>
+          isDeepStrictEqual(each, review.spec.resourceAttributes),
+        ),
+      },
     }));
 
     const note = (event: string): void => void this.events.push(event);
@@ -141,17 +148,19 @@ test.each<[string, Setup, RegExp]>([
     /10250/,
   ],
   ["a Node has no address", { withoutAddress: [3] }, /InternalIP: node3/],
+  ["its own Node has no address", { withoutAddress: [1] }, /InternalIP: node1/],
   ["the next failure is one too many", { notReady: [3] }, /More than half/],
   ["the speakers can't report", { statuses: [] }, /SpeakerStatus/],
-  ["the controller may not mark", { verbs: [] }, /no permission/],
-  ["it may not mark in a cluster of two nodes", { size: 2, verbs: [] }, /no permission/],
-  ["the cluster has no RBAC", { verbs: ["patch", "bypass"] }, /administrator/],
+  ["the controller may not mark", { permissions: [] }, /no permission/],
+  ["it may not mark in a cluster of two nodes", { size: 2, permissions: [] }, /no permission/],
+  ["the cluster has no RBAC", { permissions: [MARK, BYPASS] }, /administrator/],
 ])("doctor warns if %s", async (_, setup, warning) => {
   expect(await new Scene(setup).doctorAfter(60_000)).toMatch(warning);
 });
 
 test.each<[string, Setup]>([
   ["there is one node", { size: 1 }],
+  ["only one node is left", { size: 2, notReady: [2] }],
   ["there are two nodes", { size: 2 }],
   ["only the controller's own node is closed", { speakers: [2, 3], closed: [1] }],
   ["enough other nodes accept", { size: 5, closed: [2, 3] }],
@@ -179,6 +188,14 @@ test("a warning comes once, after a minute, and ends within 30 s after its cause
   scene.closed = [2];
   expect(await scene.doctorAfter(HOUR_MS + 59_000)).toBe("");
   expect([scene.writes, scene.events]).toEqual([2, ["slowRecovery", "slowRecoveryEnded"]]);
+});
+
+test("doctor and the log name the next cause when the first one is fixed", async () => {
+  const scene = new Scene({ closed: [2], permissions: [] });
+  expect(await scene.doctorAfter(60_000)).toMatch(/10250/);
+  scene.closed = [];
+  expect(await scene.doctorAfter(30_000)).toMatch(/no permission/);
+  expect(scene.events).toEqual(["slowRecovery", "slowRecovery"]);
 });
 
 test("a replica keeps the other one's warning, and removes those of former pods", async () => {

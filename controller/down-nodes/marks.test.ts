@@ -4,6 +4,7 @@ import { KubeError } from "../../lib/kube/client.ts";
 import {
   daemonSets,
   type Endpoint,
+  type EndpointSlice,
   endpointSlices,
   type KubeObject,
   nodes,
@@ -20,6 +21,9 @@ import { Cluster, clusterWith, NAMESPACE, ownedBy } from "./cluster-fake.ts";
 
 const WEB = { namespace: "default", name: "web" };
 const A1 = { namespace: "default", name: "a1" };
+const HTTP = { name: "http", port: 80 };
+const HTTPS = { name: "https", port: 443 };
+const APP = { apiVersion: "example.com/v1", kind: "App", name: "shop", uid: "1" };
 const REASONS = { 403: "Forbidden", 404: "NotFound", 409: "Conflict", 500: "InternalError" };
 
 type Step = (cluster: Cluster) => unknown;
@@ -46,13 +50,13 @@ function endpoint(address: string, fields: Partial<Endpoint>, name = "web"): Ste
 }
 
 /** Moves the other pod of the Service into a slice of its own. */
-function secondSlice(name: string, port = "http"): Step {
+function secondSlice(name: string, fields: Partial<EndpointSlice> = {}): Step {
   return (cluster) => {
     cluster.setService("web", ["a1"]);
     cluster.setService("second", [name], { "kubernetes.io/service-name": "web" });
     for (const slice of cluster.client.peekAll(endpointSlices)) {
-      const ports = [{ name: slice.metadata.name === "web" ? "http" : port, port: 80 }];
-      cluster.client.put(endpointSlices, { ...slice, ports });
+      const own = slice.metadata.name === "second" ? fields : {};
+      cluster.client.put(endpointSlices, { ...slice, ports: [HTTP, HTTPS], ...own });
     }
   };
 }
@@ -64,11 +68,10 @@ function emptySlice({ client }: Cluster): void {
 }
 
 /** A node announces the Service: over BGP to these peers, or else in layer 2 mode. */
-function announced(peers?: string[], node = "b"): Step {
+function announced(peers?: string[], node = "b", namespace = NAMESPACE): Step {
   const status = { node, serviceNamespace: "default", serviceName: "web", peers };
   const type = peers === undefined ? serviceL2Statuses : serviceBgpStatuses;
-  return ({ client }) =>
-    client.put(type, { metadata: { namespace: NAMESPACE, name: node }, status });
+  return ({ client }) => client.put(type, { metadata: { namespace, name: node }, status });
 }
 
 function fails(
@@ -79,6 +82,15 @@ function fails(
 ): Step {
   const error = new KubeError({ code, reason: REASONS[code], message: "no" });
   return ({ client }) => client.failNext({ verb, plural, times, error });
+}
+
+function patchesFail(podName: string, code: keyof typeof REASONS): Step {
+  const error = new KubeError({ code, reason: REASONS[code], message: "no" });
+  return ({ client }) => {
+    const { patch } = client;
+    client.patch = (type, name, ...rest) =>
+      name.name === podName ? Promise.reject(error) : patch(type, name, ...rest);
+  };
 }
 
 /** Takes the step once, between the controller's read and its write. */
@@ -113,9 +125,9 @@ function ofDaemonSet(uid: string, generation?: string): Step {
 
 function delayReads({ client, clock }: Cluster, ms: number): void {
   const get = client.get.bind(client);
-  client.get = async (type, name) => {
+  client.get = async (...args) => {
     await sleep(clock, ms);
-    return get(type, name);
+    return get(...args);
   };
 }
 
@@ -143,11 +155,15 @@ const bNotReady: Step = (cluster) => {
   for (const node of "de") cluster.setNode(node, "True");
   cluster.setNode("b", "Unknown");
 };
+const withA2: Step = (cluster) => cluster.setService("web", ["a1", "a2", "b1"]);
 const inOtherService: Step = (cluster) => cluster.setService("other", ["a1", "b1"]);
 
 describe("a pod", () => {
   test.each<[string, ...Step[]]>([
-    ["its Service has TCP ports", spec({ ports: [{ port: 80 }] })],
+    [
+      "its Service has TCP and QUIC",
+      spec({ ports: [{ port: 80 }, { port: 443, protocol: "UDP" }] }),
+    ],
     ["it has a host name in a Service that isn't headless", endpoint("a1", { hostname: "a" })],
     ["the other pod is in another slice", secondSlice("b1")],
     ["another Service has no pods", emptySlice],
@@ -163,6 +179,8 @@ describe("a pod", () => {
       ofDaemonSet("current", "1"),
       fails("get", "daemonsets", 500, 1),
     ],
+    ["the mark of another pod fails", withA2, patchesFail("a2", 500)],
+    ["it has a second owner", pod(({ metadata }) => metadata.ownerReferences?.unshift(APP))],
     ["it has two IPs", pod(({ status }) => status?.podIPs?.unshift({ ip: "fd00::1" }))],
   ])("is marked, and leaves its slice, if %s", async (_, ...steps) => {
     const cluster = await outageAfter(...steps);
@@ -172,10 +190,11 @@ describe("a pod", () => {
 
   test.each<[string, ...Step[]]>([
     ["its Service has session affinity", spec({ sessionAffinity: "ClientIP" })],
-    ["its Service has a UDP port", spec({ ports: [{ port: 51_820, protocol: "UDP" }] })],
+    ["its Service has a UDP port", spec({ ports: [{ port: 80 }, { port: 123, protocol: "UDP" }] })],
     ["its Service is headless", spec({ clusterIP: "None" })],
     ["its Service ignores readiness", spec({ publishNotReadyAddresses: true })],
     ["its Service has internalTrafficPolicy: Local", spec({ internalTrafficPolicy: "Local" })],
+    ["a tenant claims that the VIP has moved", LOCAL, announced(undefined, "b", "tenant")],
     ["no router reaches the other pod of its Local Service", LOCAL, announced([])],
     [
       "the routes of its Local Service can't be read",
@@ -192,7 +211,8 @@ describe("a pod", () => {
     ["the other pod's Node isn't ready", bNotReady],
     ["the Node of the pod in another slice isn't ready", secondSlice("b1"), bNotReady],
     ["the pod in another slice isn't ready", secondSlice("b1!")],
-    ["the pod in another slice serves another port", secondSlice("b1", "metrics")],
+    ["the pod in another slice lacks a port", secondSlice("b1", { ports: [HTTP] })],
+    ["the pod in another slice has only IPv6", secondSlice("b1", { addressType: "IPv6" })],
     ["the other pod terminates", endpoint("b1", { conditions: { terminating: true } })],
     ["it terminates", pod(({ metadata }) => Object.assign(metadata, { deletionTimestamp: "now" }))],
     [
@@ -214,15 +234,8 @@ describe("a pod", () => {
     ["its DaemonSet has no template generation", ofDaemonSet("current")],
     ["its kubelet has called it not ready", notReady],
     ["its kubelet calls it not ready just before the write", beforePatch("pods", notReady)],
-    [
-      "the check of the admission policy fails",
-      ({ client }) => {
-        const { patch } = client;
-        const error = new KubeError({ code: 500, reason: REASONS[500], message: "no" });
-        client.patch = (type, name, body, options) =>
-          options?.dryRun ? Promise.reject(error) : patch(type, name, body, options);
-      },
-    ],
+    ["the check of the admission policy on speaker a fails", patchesFail("a", 500)],
+    ["the speaker for that check is gone", patchesFail("a", 404)],
   ])("is left alone if %s", async (_, ...steps) => {
     const cluster = await outageAfter(...steps);
     expect([await cluster.marked(), cluster.events]).toEqual([[], []]);
@@ -302,6 +315,7 @@ describe("another slice of a marked pod", () => {
   test.each<[string, Step]>([
     ["its Service ignores readiness", spec({ publishNotReadyAddresses: true }, "other")],
     ["it has another IP", endpoint("a1", { addresses: ["old"] }, "other")],
+    ["another pod has its IP now", endpoint("a1", { targetRef: { uid: "new" } }, "other")],
     ["the endpoint terminates", endpoint("a1", { conditions: { terminating: true } }, "other")],
     [
       "kube-controller-manager follows within 50 ms",
@@ -327,8 +341,12 @@ describe("another slice of a marked pod", () => {
 describe("when the node is back", () => {
   const gate = (status: string): Step =>
     pod((object) => {
-      Object.assign(object.spec ?? {}, { readinessGates: [{ conditionType: "Gate" }] });
-      object.status?.conditions?.unshift({ type: "Gate", status });
+      const readinessGates = [{ conditionType: "Open" }, { conditionType: "Gate" }];
+      Object.assign(object.spec ?? {}, { readinessGates });
+      object.status?.conditions?.unshift(
+        { type: "Open", status: "True" },
+        { type: "Gate", status },
+      );
     });
 
   test.each<[string, Step]>([
@@ -359,9 +377,13 @@ describe("when the node is back", () => {
 
   test("a pod and its endpoint keep no trace of the mark, except for a reason", async () => {
     const conditions = { ready: true, serving: true, terminating: false };
-    const cluster = await outageAfter(endpoint("a1", { conditions }));
+    const fields = { conditions, hostname: "a" };
+    const cluster = await outageAfter(endpoint("a1", fields));
+    const [mark] = cluster.client.peek(pods, A1)?.status?.conditions ?? [];
+    expect(mark).toHaveProperty("lastTransitionTime", "2026-01-01T00:00:00Z");
+
     await recover(cluster);
-    expect(conditionsInSlice(cluster)).toEqual(conditions);
+    expect(cluster.client.peek(endpointSlices, WEB)?.endpoints?.[0]).toMatchObject(fields);
     expect(cluster.client.peek(pods, A1)?.status?.conditions?.[0]).toEqual({
       type: "Ready",
       status: "True",
@@ -371,7 +393,7 @@ describe("when the node is back", () => {
   });
 
   test("a pod serves when its kubelet makes it ready 50 s after the others", async () => {
-    const cluster = await outageAfter((each) => each.setService("web", ["a1", "a2", "b1"]));
+    const cluster = await outageAfter(withA2);
     gate("False")(cluster);
     await recover(cluster, 50_000);
     cluster.setPod("a1");
@@ -391,7 +413,7 @@ describe("when the node is back", () => {
   });
 
   test("after a reboot, the pod of a Local Service is left to the kubelet", async () => {
-    const cluster = await outageAfter(LOCAL, announced());
+    const cluster = await outageAfter(LOCAL, announced(), (each) => each.setService("db", ["a2!"]));
     cluster.processes.set("a", "second");
     await recover(cluster);
     expect(await cluster.marked()).toEqual(["a1"]);
@@ -414,6 +436,19 @@ describe("when the node is back", () => {
     await cluster.report({ b: ["a"], c: ["a"] });
     await recover(cluster);
     expect(await cluster.marked()).toEqual(["a1"]);
+  });
+
+  test("a pod serves although the mark of another one can't be taken back", async () => {
+    const cluster = await outageAfter(withA2);
+    patchesFail("a2", 500)(cluster);
+    await recover(cluster);
+    expect(await cluster.serving()).toEqual(["a1", "b1"]);
+  });
+
+  test("a mark ends although its slice could never be written", async () => {
+    const cluster = await outageAfter(fails("patch", "endpointslices", 500));
+    await recover(cluster);
+    expect([cluster.events, await cluster.marked()]).toEqual([["a1"], []]);
   });
 
   test("a pod that was deleted meanwhile causes no more requests", async () => {

@@ -57,6 +57,7 @@ describe("the pods to mark when node a is down", () => {
   ])("exclude those whose only Service %s", (_, spec) => {
     const web = slice("web", "1@a", "2@a", "3@b");
     expect(marked([web, slice("other", "2@a", "3@b")], { spec })).toEqual(["2"]);
+    expect(select([web], { spec }).spared).toHaveLength(2);
   });
 
   const udp = (...ports: number[]): Service["spec"] => ({
@@ -76,8 +77,8 @@ describe("the pods to mark when node a is down", () => {
   });
 
   test("exclude those with a host name in a headless Service", () => {
-    const web = slice("web", "1@a", "2@b");
-    Object.assign(web.endpoints?.[0] ?? {}, { hostname: "db-0" });
+    const web = slice("web", "2@b", "1@a");
+    Object.assign(web.endpoints?.[1] ?? {}, { hostname: "db-0" });
     const slices = [web, slice("read", "1@a", "2@b")];
     expect(select(slices, { spec: { clusterIP: "None" } })).toMatchObject({
       allowed: [],
@@ -87,7 +88,9 @@ describe("the pods to mark when node a is down", () => {
 
   test("exclude those of a Service with internalTrafficPolicy: Local", () => {
     const slices = [slice("web", "1@a", "2@b"), slice("other", "1@a", "2@b")];
-    expect(select(slices, { spec: { internalTrafficPolicy: "Local" } })).toMatchObject({
+    const spec = { internalTrafficPolicy: "Local", externalTrafficPolicy: "Local" } as const;
+    const announcers = [{ service: "default/web", node: "b", protocol: "layer2" }] as const;
+    expect(select(slices, { spec, announcers })).toMatchObject({
       allowed: [],
       withoutSurvivor: ["default/web"],
     });
@@ -98,12 +101,14 @@ describe("the pods to mark when node a is down", () => {
     ["the survivor announces it over BGP", { bgp: "ab" }, ["1"]],
     ["the VIP hasn't moved", { layer2: "a" }, []],
     ["only routers reach the survivor", { layer2: "a", bgp: "b" }, []],
+    ["routers don't reach the survivor", { layer2: "b", bgp: "a" }, []],
     ["a node without a ready pod announces it", { bgp: "c" }, []],
     ["Herald doesn't announce it", {}, []],
   ])("with externalTrafficPolicy: Local, if %s", (_, nodes, expected) => {
     const announcers = Object.entries(nodes).flatMap(([protocol, names]) =>
       Array.from(names, (node) => ({ service: "default/web", node, protocol }) as Announcer),
     );
+    announcers.push({ service: "default/other", node: "b", protocol: "layer2" });
     const spec = { externalTrafficPolicy: "Local" } as const;
     expect(marked([slice("web", "1@a", "2@b", "3@c!")], { spec, announcers })).toEqual(expected);
   });
@@ -116,6 +121,11 @@ describe("the pods to mark when node a is down", () => {
 
   test("never leave another Service without a ready endpoint", () => {
     expect(marked([slice("web", "1@a", "2@a", "3@b"), slice("primary", "1@a")])).toEqual(["2"]);
+  });
+
+  test("never leave a headless Service without a DNS record", () => {
+    const slices = [slice("web", "1@a"), slice("other", "1@a", "2@b")];
+    expect(marked(slices, { spec: { clusterIP: "None" } })).toEqual([]);
   });
 
   test("never leave an IP family without a ready endpoint", () => {

@@ -21,8 +21,9 @@ function rowsOf(table: AddressTable): AddressRow[] {
 }
 
 describe("AddressTable", () => {
-  test("names the row's group after the Service's first address", () => {
+  test("names the row's group after the Service's first address, also if it gains one", () => {
     const table = new AddressTable();
+    table.apply([["ns/a", announcement(["10.0.0.9"])]]);
     table.apply([["ns/a", announcement(["10.0.0.9", "fd00::1"])]]);
     expect(rowsOf(table).map((row) => [row.address, row.group])).toEqual([
       ["10.0.0.9", "10.0.0.9"],
@@ -270,12 +271,14 @@ test("one Local Service draws the IP of several others to its node", () => {
   expect(upsert[0]?.candidates.map(({ tier = 0 }) => tier)).toEqual([1, 0]);
 });
 
-test.each(["ns/a", "ns/b"])("a shared IP avoids a node where %s has outdated pods", (outdated) => {
+test.each(["ns/a", "ns/b"])("a shared IP has the pods, score, and interfaces of %s", (special) => {
+  const usual = { node: "node1", score: 0, interfaces: ["eth0"] };
+  const onAllInterfaces = { node: "node1", score: 1, isOutdated: true };
   const changes = ["ns/a", "ns/b"].map((key): TableChange => {
-    const candidates = [{ node: "node1", score: 0, ...(key === outdated && { isOutdated: true }) }];
+    const candidates = [key === special ? onAllInterfaces : usual];
     return [key, { ...announcement(["10.0.0.1"]), candidates }];
   });
-  expect(new AddressTable().apply(changes).upsert[0]?.candidates[0]?.isOutdated).toBe(true);
+  expect(new AddressTable().apply(changes).upsert[0]?.candidates).toEqual([onAllInterfaces]);
 });
 
 test("in a group, the lowest address gives the name, and each is probed on its own port", () => {

@@ -5,7 +5,7 @@ import { parseBgp } from "../config/bgp/parse-bgp.ts";
 import { parseConfig } from "../config/parse-config.ts";
 import { announcementsOf, routesTo, type ServedService, withBackupRoutes } from "./bgp-routes.ts";
 import { label, node, service } from "./eligibility-fake.ts";
-import { type NodeInfo, type ServiceInfo, servingOf } from "./eligibility.ts";
+import { isUsableForBgp, type NodeInfo, type ServiceInfo, servingOf } from "./eligibility.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 import type { Route } from "./route.ts";
 
@@ -71,6 +71,15 @@ test.each<[string, ServedService, Partial<NodeInfo>?]>([
   expect(routesOf(node("a", fields), [given])).toEqual({});
 });
 
+test.each([{ isControlPlaneOnly: true }, { ignoreExcludeLb: true }])(
+  "a control plane node announces with %o, even if it's cordoned",
+  (options) => {
+    const labels = { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: "" };
+    const cordoned = node("a", { labels, isCordoned: true });
+    expect(isUsableForBgp(cordoned, { ignoreExcludeLb: false, ...options })).toBe(true);
+  },
+);
+
 test.each([
   ["10.0.0.16-10.0.0.31", "10.0.0.16/28"],
   ["10.0.0.15-10.0.0.31", "10.0.0.16/28"],
@@ -90,11 +99,21 @@ test("an IPv6 range that is smaller than the aggregate gives a host route", () =
   expect(Object.keys(routes)).toEqual(["fd00::1/128"]);
 });
 
+test("an IPv6 address of a Local Service gets one route, with a weight", () => {
+  const web = served("1", "aa", { ingress: ["fd00::1"] });
+  const routes = routesOf(node("a"), [web], { weightByPods: true }, ["fd00::/64"]);
+  expect(Object.entries(routes)).toMatchObject([["fd00::1/128", { pods: 2 }]]);
+});
+
 test("all routes of a node that can't forward lose, over iBGP and over eBGP", () => {
-  const spec = { aggregationLength: 24, localPref: 5 };
-  const backup = { localPref: 4, asPathPrepend: MAX_AS_PATH_PREPEND + 1 };
+  const spec = { aggregationLength: 24, localPref: 5, weightByPods: true, communities: ["1:2"] };
+  const backup = {
+    localPref: 4,
+    asPathPrepend: MAX_AS_PATH_PREPEND + 1,
+    communities: [expect.anything()],
+  };
   expect(routesOf({ ...node("a"), isUnfit: true }, [served("1", "a")], spec)).toMatchObject({
-    [HOST]: backup,
+    [HOST]: { ...backup, pods: 1 },
     "10.0.0.0/24": backup,
   });
 });
@@ -146,9 +165,10 @@ describe("on a shared IP", () => {
   );
 
   test("routers prefer the better tier, and within it a node that can forward", () => {
-    const paths = ["b", "a"].flatMap((name) =>
+    const services = [served("1", "abc"), served("2", "ab"), served("3", "ac")];
+    const paths = ["a", "b", "c"].flatMap((name) =>
       [false, true].map(
-        (isUnfit) => routesOf({ ...node(name), isUnfit }, apart)[HOST]?.asPathPrepend ?? 0,
+        (isUnfit) => routesOf({ ...node(name), isUnfit }, services)[HOST]?.asPathPrepend ?? 0,
       ),
     );
     expect(paths).toEqual([...new Set(paths)].toSorted((x, y) => x - y));

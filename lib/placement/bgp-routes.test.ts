@@ -16,6 +16,7 @@ const pools = [
 ];
 const communities = [object("names", { communities: [{ name: "blue", value: "64512:7" }] })];
 const web = { matchLabels: { app: "web" } };
+const sample = { protocol: "TCP", port: 80, clients: [] } as const;
 
 function service(name: string, ingress: readonly string[]): ServiceInfo {
   return {
@@ -27,6 +28,7 @@ function service(name: string, ingress: readonly string[]): ServiceInfo {
     sharesAddress: false,
     preferredNode: undefined,
     ingress,
+    sample,
   };
 }
 
@@ -118,8 +120,8 @@ test.each([
   [
     "one route with the communities of two advertisements",
     [
-      { ipAddressPools: ["v6"], communities: ["1:2"] },
-      { ipAddressPools: ["v6"], communities: ["1:1", "1:2", "1:3"] },
+      { ipAddressPools: ["v6"], communities: ["1:2", "1:3"] },
+      { ipAddressPools: ["v6"], communities: ["1:1", "1:2"] },
     ],
     ["fd00::1/128 0 0 1:1 1:2 1:3"],
   ],
@@ -127,9 +129,10 @@ test.each([
     "the highest preference and the shortest path, if they differ for a Service",
     [
       { localPref: 100, asPathPrepend: 1 },
-      { serviceSelectors: [web], localPref: 200, asPathPrepend: 3 },
+      { serviceSelectors: [web], localPref: 200, asPathPrepend: 0 },
+      { localPref: 100, asPathPrepend: 1 },
     ],
-    ["10.0.0.1/32 200 1", "10.0.0.2/32 100 1", "fd00::1/128 100 1"],
+    ["10.0.0.1/32 200 0", "10.0.0.2/32 100 1", "fd00::1/128 100 1"],
   ],
 ])("a node announces %s", (_what, specs, expected) => {
   expect(routes(...specs)).toEqual(expected);
@@ -146,6 +149,7 @@ test.each([
     [{ aggregationLength: 24, communities: ["1:2"] }, { communities: ["blue"] }],
     ["10.0.0.1/32 0 0 64512:7", "10.0.0.0/24 0 0 1:2"],
   ],
+  ["nothing for other peers", [{ aggregationLength: 24, peers: ["other"] }], []],
   ["the number of pods", [{ weightByPods: true }], ["10.0.0.1/32 0 0 3 pods"]],
 ])(
   "a node with pods of a Service with externalTrafficPolicy Local announces %s",
@@ -201,6 +205,6 @@ test.each([[[]], [[object("l2", {})]]])(
         { any: true, nodes: new Map(), ending: new Map() },
         context,
       ),
-    ).toHaveLength(1);
+    ).toMatchObject([{ ip: "10.0.0.1", sample }]);
   },
 );

@@ -3,9 +3,17 @@ import { expect, test } from "vitest";
 import type { Pool } from "../config/config.ts";
 import { parseIpRange } from "../net/ip-address.ts";
 import { advertisement, config, evaluate, label, node, service } from "./eligibility-fake.ts";
-import { advertisementsFor, type Candidate, Coverage, prefer, withoutPin } from "./eligibility.ts";
+import {
+  advertisementsFor,
+  type Candidate,
+  Coverage,
+  prefer,
+  servingOf,
+  withoutPin,
+} from "./eligibility.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 
+const lastResort = { [CONTROL_PLANE_LABEL]: "true", [EXCLUDE_LABEL]: "" };
 const cordoned = [node("a", { isCordoned: true }), node("b")];
 const controlPlane = (labels: object): typeof cordoned => [
   node("a", { labels: { [CONTROL_PLANE_LABEL]: "", ...labels } }),
@@ -15,6 +23,8 @@ const rollingUpdate = [
   { nodeName: "a", replicaSet: "old" },
   { nodeName: "b", replicaSet: "old", ready: false, terminating: true },
   { nodeName: "b", replicaSet: "new" },
+  { nodeName: "b", replicaSet: "old" },
+  { nodeName: "a", replicaSet: "new", ready: false },
 ];
 
 test.each<[string, Parameters<typeof evaluate>[0], Partial<Candidate>]>([
@@ -45,11 +55,31 @@ test.each<[string, Parameters<typeof evaluate>[0], Partial<Candidate>]>([
   ["outdated pods don't count with the policy Cluster", { endpoints: rollingUpdate }, {}],
   ["a control plane node without the label is like a worker", { nodes: controlPlane({}) }, {}],
   ["so is one whose label is false", { nodes: controlPlane({ [EXCLUDE_LABEL]: "false" }) }, {}],
+  [
+    "so is one whose label is ignored",
+    { nodes: controlPlane({ [EXCLUDE_LABEL]: "" }), options: { ignoreExcludeLb: true } },
+    {},
+  ],
+  [
+    "a preferred node keeps all its drawbacks",
+    {
+      nodes: [node("a", { labels: lastResort, isCordoned: true }), node("b")],
+      options: { connectionDraining: true },
+      endpoints: rollingUpdate,
+      service: service({ localTraffic: true, preferredNode: "a" }),
+    },
+    { score: expect.any(Number), isLastResort: true, isCordoned: true, isOutdated: true },
+  ],
 ])("%s", (_, given, ofA) => {
   expect(evaluate({ nodes: [node("a"), node("b")], ...given })).toHaveProperty("candidates", [
     { node: "a", score: 0, ...ofA },
     { node: "b", score: 0 },
   ]);
+});
+
+test("a node still serves while its last pod ends, and another node has a ready one", () => {
+  const { ending } = servingOf([{ nodeName: "a", ready: false, serving: true }, { nodeName: "b" }]);
+  expect([...ending]).toEqual([["a", 1]]);
 });
 
 test("the election learns a Service's age and traffic, and whether its address is new", () => {
@@ -84,12 +114,12 @@ test.each([
   [["former"], "former"],
 ])("of the advertisements for the pools %j, a Service follows that of %s", (names, name) => {
   const ads = names.map((each) => advertisement({ name: each, pools: [each] }));
-  const pool = { name: "own", overlapping: ["overlapping"] };
+  const pool = { name: "own", overlapping: ["bare", "overlapping"] };
   expect(advertisementsFor(service({ pool: "former" }), pool, ads)).toMatchObject([{ name }]);
 });
 
 test("without its preferred node, a Service has the preferences of its advertisement", () => {
-  const candidates = [{ node: "a", score: 5 }];
+  const candidates = [{ node: "a", score: 5, tier: 1 }];
   expect(withoutPin(prefer(candidates, "a"))).toEqual(candidates);
 });
 
@@ -111,6 +141,7 @@ const V6 = parseIpRange("fd00::/64");
 test.each<[string, string, Record<string, Partial<Pool>>]>([
   ["announce", "they are in two pools now", { old: { ranges: [V4] }, new: { ranges: [V6] } }],
   ["announce", "their pool has an error", { old: { hasError: true } }],
+  ["withdraw", "only another pool has an error", { old: {}, new: { hasError: true } }],
   ["withdraw", "one is in no pool", { old: { ranges: [V4] } }],
   [
     "announce",
@@ -121,7 +152,7 @@ test.each<[string, string, Record<string, Partial<Pool>>]>([
   [
     "withdraw",
     "their own pool's advertisement leaves them out",
-    { closed: { ranges: [V4, V6] }, new: { declared: [V4, V6] } },
+    { new: { declared: [V4, V6] }, closed: { ranges: [V4, V6] } },
   ],
 ])("nodes %s two addresses if %s", (kind, _, given) => {
   const usual = { ranges: [], autoAssign: true, avoidBuggyIps: false };
@@ -130,7 +161,11 @@ test.each<[string, string, Record<string, Partial<Pool>>]>([
   );
   const l2Advertisements = [
     advertisement({ pools: ["old", "new"].filter((name) => pools.has(name)) }),
-    advertisement({ name: "closed", pools: ["closed"], serviceSelectors: [label("a", "b")] }),
+    advertisement({
+      name: "closed",
+      pools: ["first", "closed"],
+      serviceSelectors: [label("a", "b")],
+    }),
   ];
   const dual = service({ pool: "old", ingress: ["10.0.0.1", "fd00::1"] });
   expect(evaluate({ config: { pools, l2Advertisements }, service: dual }).kind).toBe(kind);

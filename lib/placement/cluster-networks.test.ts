@@ -4,7 +4,10 @@ import { clusterNetworkOf } from "./cluster-networks.ts";
 const metadata = { name: "a" };
 const NETWORKS = {
   nodes: [{ metadata }, { metadata, spec: { podCIDRs: ["x", "10.244.1.0/24"] } }],
-  serviceCidrs: [{ metadata, spec: { cidrs: ["10.96.0.0/16"] } }],
+  serviceCidrs: [
+    { metadata, spec: { cidrs: ["10.95.0.0/16"] } },
+    { metadata, spec: { cidrs: ["fd00::/112", "10.96.0.0/16"] } },
+  ],
 };
 
 test.each([

@@ -234,8 +234,8 @@ describe("who may announce", () => {
       ["node1"],
     ],
     [
-      "local traffic keeps the nodes with an endpoint",
-      { service: service({ localTraffic: true }) },
+      "local traffic keeps the nodes with an endpoint, whichever node the Service prefers",
+      { service: service({ localTraffic: true, preferredNode: "node1" }) },
       ["node2"],
     ],
     [
@@ -262,10 +262,13 @@ describe("who may announce", () => {
     [
       "the exclude label is ignored on request",
       {
-        nodes: [node("node2", { labels: { [EXCLUDE_LABEL]: "" } })],
+        nodes: [
+          node("node1", { labels: { [EXCLUDE_LABEL]: "true" } }),
+          node("node2", { labels: { [EXCLUDE_LABEL]: "" } }),
+        ],
         options: { ignoreExcludeLb: true },
       },
-      ["node2"],
+      ["node1", "node2"],
     ],
     [
       "node selectors are ORed",
@@ -401,7 +404,9 @@ describe("interfaces", () => {
     ],
     [
       "all as soon as one names none",
-      [advertisement({ name: "a", interfaces: ["eth1"] }), advertisement({ name: "b" })],
+      [["eth1"], [], ["eth2"]].map((interfaces, index) =>
+        advertisement({ name: `l2-${index}`, interfaces }),
+      ),
       undefined,
     ],
     [

@@ -14,6 +14,7 @@ test.each<[string, Labels[], boolean[]]>([
   ["false includes a node", [worker("false"), worker("False"), worker("0")], [false, false, false]],
   ["other values exclude it", [worker("true"), worker(""), worker("no")], [true, true, true]],
   ["only control plane nodes", [control(""), control("")], [false, false]],
+  ["the role has a value, as in k3s", [{ ...control(""), [CONTROL_PLANE_LABEL]: "true" }], [false]],
   ["true excludes the only node", [control("true")], [true]],
   ["one of them is in maintenance", [control("true"), control("")], [true, false]],
   ["it is back from maintenance", [control("false"), control("")], [false, false]],

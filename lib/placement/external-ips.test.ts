@@ -5,20 +5,20 @@ import { externalIpUsers } from "./external-ips.ts";
 function service(name: string, spec: Service["spec"]): Service {
   return {
     metadata: { namespace: "shop", name },
-    spec: { externalIPs: ["FD00::1", "x"], ...spec },
+    spec: { externalIPs: ["x", "FD00::1"], ...spec },
   };
 }
 
 test("an external IP is in use by each Service that kube-proxy forwards", () => {
   const users = externalIpUsers([
-    service("web", { ports: [{ port: 80 }] }),
+    service("web", { ports: [{ port: 80 }, { port: 443 }] }),
     service("dns", { ports: [{ port: 53, protocol: "UDP" }] }),
     service("headless", { clusterIP: "None" }),
     service("alias", { type: "ExternalName" }),
   ]);
   expect(Object.fromEntries(users)).toEqual({
     "fd00::1": [
-      { service: "shop/web", ports: ["80/TCP"] },
+      { service: "shop/web", ports: ["80/TCP", "443/TCP"] },
       { service: "shop/dns", ports: ["53/UDP"] },
     ],
   });

@@ -20,6 +20,7 @@ function first(a: Partial<Standing>, b: Partial<Standing>, isSticky = true): str
 test.each<[string, Partial<Standing>, Partial<Standing>]>([
   ["a last resort in the VIP's subnet beats a worker outside", {}, { fit: 2, isLastResort: true }],
   ["a better interface beats a better tier", {}, { fit: 2, tier: 1 }],
+  ["the best tier beats the next one", { tier: 1 }, {}],
   ["a better tier beats readiness", { tier: 2 }, { tier: 1, isReady: false }],
   ["a better interface beats readiness", {}, { fit: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],
@@ -33,7 +34,8 @@ test.each<[string, Partial<Standing>, Partial<Standing>]>([
   expect(first(a, b)).toBe("b");
 });
 
-test("with failback, neither the leader nor a newer pod beats the rank", () => {
+test("with failback, a preference beats the rank, but the leader and a newer pod don't", () => {
+  expect(first({}, { score: 1 }, false)).toBe("b");
   expect(first({ isOutdated: true }, { isLeader: true }, false)).toBe("a");
 });
 
