@@ -461,19 +461,17 @@ test.each([
   expect(world.ip("a")).toBe(IP);
 });
 
-test("a Service keeps its place in line when its labels change", async () => {
-  const world = oneAddress("holder");
-  world.pool("q", ["10.1.0.1/32"]);
-  world.service("first", {
-    annotations: { "metallb.io/address-pool": "p" },
-    ingress: ["10.1.0.1"],
-  });
-  world.service("second");
+test("a Service doesn't move to a pool that its new labels have just closed to it", async () => {
+  const world = oneAddress();
+  const serviceSelectors = [{ matchExpressions: [{ key: "at", operator: "DoesNotExist" }] }];
+  world.pool("q", ["10.1.0.1/32"], { serviceAllocation: { serviceSelectors } });
+  world.service("holder", { ingress: ["10.1.0.1"] });
+  world.service("a", { annotations: { "metallb.io/address-pool": "q" }, ingress: [IP] });
   await world.lead();
   await world.settle(5_000);
 
-  relabel(world, "first");
+  relabel(world, "a");
   world.drop("holder");
-  await world.settle(5_000);
-  expect(world.ip("first")).toBe(IP);
+  await world.settle(60_000);
+  expect(world.ip("a")).toBe(IP);
 });

@@ -3,15 +3,13 @@ import { expect, test } from "vitest";
 import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { Allocator } from "../allocator/allocator.ts";
-import { ANNOTATION, oneAddress } from "../scenarios/world-fake.ts";
+import { ANNOTATION, DUAL_STACK, oneAddress } from "../scenarios/world-fake.ts";
 import { planService } from "./service-plan.ts";
 import { forAnyVersion } from "./service-status.ts";
 
 test("an event names the second address of a Service when it arrives", async () => {
   const world = oneAddress();
-  world.service("a", {
-    spec: { clusterIPs: ["10.96.0.1", "fd96::1"], ipFamilyPolicy: "PreferDualStack" },
-  });
+  world.service("a", { spec: DUAL_STACK });
   await world.lead();
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
   await world.settle(2_000);
@@ -128,11 +126,9 @@ test("empty annotations, as Helm charts write them, request and share nothing", 
 
 test("a Service with one of two addresses doesn't move to a new pool that has both", async () => {
   const world = oneAddress();
-  world.service("a", {
-    spec: { clusterIPs: ["10.96.0.1", "fd96::1"], ipFamilyPolicy: "PreferDualStack" },
-  });
+  world.service("a", { spec: DUAL_STACK });
   await world.lead();
   world.pool("q", ["10.1.0.1/32", "fd00::1/128"]);
   await world.settle(60_000);
-  expect(world.ip("a")).toBe("10.0.0.1");
+  expect([world.ip("a"), world.poolStatus("q").assignedIPv4]).toEqual(["10.0.0.1", 0]);
 });

@@ -148,7 +148,7 @@ describe("an API server that refuses", () => {
     expect(world.ip("a")).toBe("10.0.0.1");
   });
 
-  test("is tried again every ten seconds at least, however long it was away", async () => {
+  test("is tried again after many failures", async () => {
     const world = oneAddress("a", "b");
     await world.lead();
     world.client.failNext({ verb: "patch", plural: "services", times: 30, error: BROKEN });
