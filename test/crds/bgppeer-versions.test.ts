@@ -11,15 +11,18 @@ function linesOf(value: unknown, path = ""): string[] {
     .flatMap(([key, inner]) => linesOf(inner, key === "properties" ? path : `${path}.${key}`));
 }
 
-// A field that one version lacks is lost when a client writes through that version.
+const ADVICE =
+  "A field that one version lacks is lost when a client writes through that version. " +
+  "Change both versions in crds/bgppeer.yaml";
+
 test("both versions of BGPPeer have the same fields, and differ only in these details", () => {
   const older = new Set(linesOf(schemaOf("bgppeer", "v1beta1")));
   const newer = new Set(linesOf(schemaOf("bgppeer", "v1beta2")));
-  expect([...older.difference(newer)]).toEqual([
+  expect([...older.difference(newer)], ADVICE).toEqual([
     ".spec.peerPort.minimum: 0",
     ".spec.nodeSelectors.items.matchExpressions.items.values.minItems: 1",
   ]);
-  expect([...newer.difference(older)]).toEqual([
+  expect([...newer.difference(older)], ADVICE).toEqual([
     ".spec.peerPort.minimum: 1",
     ".spec.peerPort.default: 179",
     ".spec.disableMP.default: false",

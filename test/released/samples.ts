@@ -1,6 +1,6 @@
 /**
- * During an upgrade, two versions read each other's messages and statuses. The samples are YAML, so
- * that renaming a field in the code leaves them alone. If one fails a test, change the code.
+ * During an upgrade, two versions read each other's messages and statuses. If a sample fails a
+ * test, change the code.
  */
 
 import { readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 # The objects of `kubectl herald bundle`, without the events, as version 0.1.0 wrote them in a lab.
 # node3 led the Service web, and has lost power. The Service api uses BGP, and its user has just
-# requested a pool that doesn't exist. Don't edit this file after the release.
+# requested a pool that doesn't exist.
 bgpAdvertisements:
   - {"apiVersion": "metallb.io/v1beta1", "kind": "BGPAdvertisement", "metadata": {"name": "routed", "namespace": "metallb-system", "uid": "0c48a0a3-813a-4cf2-912b-299665e3c7ab", "resourceVersion": "378", "generation": 1, "creationTimestamp": "2026-12-29T12:32:38Z"}, "spec": {"aggregationLength": 32, "aggregationLengthV6": 128, "ipAddressPools": ["routed"]}}
 bgpPeers:

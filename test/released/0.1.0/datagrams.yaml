@@ -1,5 +1,4 @@
-# Datagrams that version 0.1.0 made of ../messages.ts, in base64. The key is 32 bytes of 1.
-# Don't edit this file after the release.
+# What `Envelopes.pack` of 0.1.0 made of ../messages.ts, in base64. The key is 32 bytes of 1.
 encrypted:
   directPing:
     - SAEU5Jjw0g6h/bOC8zm60GxyptdJB1uwydUjEEUrP1ktiFhMOprFK5Cb6YwueFlnmVIPn8c4NNydz1La7miKjqVpLI8t

@@ -1,5 +1,4 @@
 # What version 0.1.0 records in Services and pods. The controller reads the messages too.
-# Don't edit this file after the release.
 newService:
   metadata:
     annotations: { metallb.io/ip-allocated-from-pool: main }

@@ -1,6 +1,5 @@
 # Each status with all fields that version 0.1.0 writes, by the name of its file in crds/.
 # It's written by hand, because no cluster shows all fields at once. cluster.yaml is a recording.
-# Don't edit this file after the release.
 servicel2status:
   node: node1
   serviceName: web
