@@ -149,6 +149,7 @@ test.each<[string, Setup, RegExp]>([
   ],
   ["a Node has no address", { withoutAddress: [3] }, /InternalIP: node3/],
   ["its own Node has no address", { withoutAddress: [1] }, /InternalIP: node1/],
+  ["one of two Nodes has no address", { size: 2, withoutAddress: [2] }, /InternalIP: node2/],
   ["the next failure is one too many", { notReady: [3] }, /More than half/],
   ["the speakers can't report", { statuses: [] }, /SpeakerStatus/],
   ["the controller may not mark", { permissions: [] }, /no permission/],
