@@ -11,7 +11,7 @@ import { manifests } from "../../scripts/manifests.ts";
 import { parseExcludeInterfaces } from "../../speaker/settings/exclude-interfaces.ts";
 import { parseSpeakerFlags } from "../../speaker/settings/flags.ts";
 import { compileInterfacePattern } from "../../speaker/settings/interface-pattern.ts";
-import { MATRIX } from "./matrix.ts";
+import { chartCase, MATRIX } from "./matrix.ts";
 import { containerOf, find, nullsIn, renderedObjects, type Rendered } from "./objects.ts";
 
 const hasHelm = findProgram("helm") !== undefined;
@@ -46,6 +46,8 @@ function commandLine(workload: Rendered): { argv: readonly string[]; env: Record
   };
 }
 
+const kindsOf = (objects: readonly Rendered[]): string => objects.map(({ kind }) => kind).join();
+
 describe.skipIf(!hasHelm)(`the chart${because}`, () => {
   test("has the version of package.json", () => {
     const chart = load(readFileSync(join(CHART, "Chart.yaml"), "utf8")) as {
@@ -60,13 +62,18 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     assert.equal(code, 0, stdout + stderr);
   });
 
-  test.each(MATRIX)("renders $name as it did", async ({ name, values, ...where }) => {
-    const rendering = renderChart({ values, ...where });
-    assert.ok(rendering.kind === "rendered", rendering.kind === "refused" ? rendering.message : "");
-    expect(nullsIn(rendering.text)).toEqual([]);
+  test.each(["defaults", "all-features"])("renders %s as it did", async (name) => {
+    const rendering = renderChart(chartCase(name));
+    assert.ok(rendering.kind === "rendered", JSON.stringify(rendering));
     await expect(snapshotOf(rendering.text)).toMatchFileSnapshot(
       join(import.meta.dirname, "snapshots", `${name}.yaml`),
     );
+  });
+
+  test.each(MATRIX)("renders no null: $name", (options) => {
+    const rendering = renderChart(options);
+    assert.ok(rendering.kind === "rendered", JSON.stringify(rendering));
+    expect(nullsIn(rendering.text)).toEqual([]);
   });
 
   test.each(MATRIX)("gives the programs flags that they know: $name", ({ values, ...where }) => {
@@ -130,8 +137,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
   });
 
   test("takes a values file of MetalLB's to mean the same", () => {
-    const { values = "", release } = MATRIX.find(({ name }) => name === "from-metallb") ?? {};
-    const objects = renderedObjects({ values, ...(release === undefined ? {} : { release }) });
+    const objects = renderedObjects(chartCase("from-metallb"));
     const speaker = find(objects, "DaemonSet", "lb-herald-speaker");
     const { argv, env } = commandLine(speaker);
     const parsed = parseSpeakerFlags(argv, env);
@@ -147,12 +153,74 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
       tolerations: [{ key: "dedicated" }],
       volumes: [{ name: "memberlist", secret: { secretName: "my-memberlist" } }],
     });
-    expect(commandLine(find(objects, "Deployment", "lb-herald-controller")).env).toMatchObject({
-      METALLB_ML_SECRET_NAME: "my-memberlist",
+    expect(speaker.spec?.["revisionHistoryLimit"]).toBe(0);
+    const controller = find(objects, "Deployment", "lb-herald-controller");
+    expect(commandLine(controller).env).toMatchObject({ METALLB_ML_SECRET_NAME: "my-memberlist" });
+    expect(containerOf(controller)).toMatchObject({
+      args: expect.arrayContaining(["--health-probe-port=17473", "--webhook-mode=disabled"]),
+      readinessProbe: { httpGet: { port: 17473 }, initialDelaySeconds: 10, periodSeconds: 10 },
     });
-    expect(containerOf(find(objects, "Deployment", "lb-herald-controller"))).toMatchObject({
-      readinessProbe: { initialDelaySeconds: 10, periodSeconds: 10 },
+    expect(JSON.stringify(objects)).not.toMatch(/metallb-webhook|MetalLBBGPSessionDown/);
+  });
+
+  test("has only the speaker's objects without a controller, with the user's account", () => {
+    const objects = renderedObjects(chartCase("speaker-only"));
+    expect(kindsOf(objects)).not.toMatch(/Deployment|Secret|Service|Webhook/);
+    const name = "herald-metallb-speaker";
+    expect(find(objects, "DaemonSet", name).spec?.template?.spec).toMatchObject({
+      serviceAccountName: "mine",
     });
+    const binding = { subjects: [{ name: "mine" }] };
+    expect(find(objects, "RoleBinding", name)).toMatchObject(binding);
+    expect(find(objects, "ClusterRoleBinding", `metallb-system:${name}`)).toMatchObject(binding);
+  });
+
+  test("can leave out the speakers, the roles, and the definitions", () => {
+    const objects = renderedObjects(chartCase("controller-only"));
+    expect(kindsOf(objects)).not.toMatch(/DaemonSet|ConfigMap|Role|Definition/);
+    expect(find(objects, "Deployment", "herald-controller").spec?.replicas).toBe(1);
+  });
+
+  test("can leave out the speaker's interface list and startup probe", () => {
+    const objects = renderedObjects(chartCase("minimal-speaker"));
+    expect(JSON.stringify(objects)).not.toContain("excludel2");
+    const speaker = containerOf(find(objects, "DaemonSet", "herald-speaker"));
+    expect(speaker).not.toHaveProperty("startupProbe");
+  });
+
+  test("lets Prometheus find the pods through ServiceMonitors, and read their metrics", () => {
+    const objects = renderedObjects(chartCase("service-monitors"));
+    for (const [program, tlsConfig] of [
+      ["controller", { insecureSkipVerify: true }],
+      ["speaker", { insecureSkipVerify: false, serverName: "speaker" }],
+    ] as const) {
+      const name = `herald-${program}-monitor-service`;
+      expect(find(objects, "ServiceMonitor", `herald-${program}-monitor`).spec).toMatchObject({
+        selector: { matchLabels: { name } },
+        endpoints: [
+          { port: "metricshttps", scheme: "https", bearerTokenFile: expect.any(String), tlsConfig },
+        ],
+      });
+      expect(find(objects, "Service", name)).toMatchObject({
+        metadata: { labels: { name } },
+        spec: {
+          selector: { "app.kubernetes.io/component": program },
+          ports: [{ name: "metricshttps" }],
+        },
+      });
+    }
+    const binding = { subjects: [{ name: "prometheus", namespace: "monitoring" }] };
+    const reader = "metallb-system:herald-metrics-reader";
+    expect(find(objects, "ClusterRoleBinding", reader)).toMatchObject(binding);
+    expect(find(objects, "RoleBinding", "herald-prometheus")).toMatchObject(binding);
+  });
+
+  test("uses neither TLS nor tokens for plain metrics", () => {
+    const objects = renderedObjects(chartCase("plain-metrics"));
+    const plain = { args: expect.arrayContaining(["--metrics-plain=true"]) };
+    const workloads = objects.filter(({ spec }) => spec?.template);
+    expect(workloads.map(containerOf)).toMatchObject([plain, plain]);
+    expect(JSON.stringify(objects)).not.toMatch(/tokenreviews|bearerToken|"scheme":"https"/);
   });
 
   test.each([
