@@ -165,6 +165,17 @@ describe("the Helm values", () => {
     expect(rows.filter(({ text }) => text === "")).toEqual([]);
   });
 
+  test("are in values.schema.json, or the chart would warn that they have no effect", () => {
+    const known = JSON.parse(valueNames()) as Record<string, readonly string[]>;
+    const isMissing = (name: string, depth: number, path: readonly string[]): boolean => {
+      const section = [...path.slice(0, depth), ""].join(".");
+      // A section without names, such as labels, takes any name.
+      return known[section]?.includes(name) === false;
+    };
+    const paths = leaves(load(readFileSync(VALUES_FILE, "utf8")));
+    expect(paths.filter((path) => path.split(".").some(isMissing))).toEqual([]);
+  });
+
   test("are known to the chart's warnings", () => {
     const names = readFileSync(VALUE_NAMES_FILE, "utf8");
     expect(names, "run 'node scripts/reference/main.ts'").toBe(valueNames());
