@@ -96,7 +96,7 @@ mutation: ## list the mistakes in DIR=DIRECTORY that its unit tests wouldn't not
 
 bench: setup build ## run all benchmarks, and update docs/contributing/benchmarks.md
 	@scripts/setup bench
-	@$(BIN)/node bench/main.ts --bfd-minutes=30
+	@$(BIN)/node bench/main.ts
 
 clean: ## delete everything that was built, except for the cache
 	rm -rf .stryker dist test-results

@@ -1,6 +1,6 @@
 /** One measured figure, which a benchmark prints as a JSON object on one line. */
 export interface Figure {
-  /** Name of the benchmark, for example "arp-latency". */
+  /** Name of the benchmark, for example "footprint". */
   readonly bench: string;
   /** The conditions, for example "main thread idle". */
   readonly case: string;

@@ -15,9 +15,7 @@ export interface Published extends Figure {
 /** All figures in the results file, the oldest first. */
 export function recordedFigures(): Recorded[] {
   const lines = readFileSync(RESULTS_FILE, "utf8").split("\n");
-  const entries = lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Recorded);
-  // The file also contains single samples, so that a benchmark can continue after an interruption.
-  return entries.filter(({ bench }) => bench !== undefined);
+  return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Recorded);
 }
 
 /** One figure for each case and metric of each benchmark. */

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 
 const root = resolve(import.meta.dirname, "..");
 
-/** The file for all results and samples, with one JSON object per line. */
+/** The file for all results, with one JSON object per line. */
 export const RESULTS_FILE = join(root, "bench/results.jsonl");
 
 /** Time, commit, and machine of a measurement. */

@@ -50,7 +50,7 @@ const STOP_TIMEOUT_MS = STOP_STEPS_MS.leave + STOP_STEPS_MS.thread;
 
 /**
  * Memory for young objects. Few objects live long here, and a larger space would stay large after a
- * burst. bench/arp-latency.ts and bench/scaling/ measure with this value.
+ * burst. bench/scaling/ measures with this value.
  */
 const YOUNG_GENERATION_MB = 4;
 

@@ -1,5 +1,5 @@
 /**
- * Two connected network namespaces for tests and benchmarks of the packet thread: "speaker" and
+ * Two connected network namespaces for tests of the packet thread: "speaker" and
  * "client", each with eth0. They aren't connected to the machine's network.
  */
 

@@ -112,7 +112,7 @@ function onlyOn(interfaceIndex: number, filter: readonly BpfInstruction[]): BpfI
   ];
 }
 
-/** Accepts every frame of the socket's EtherType: for clients in tests and benchmarks. */
+/** Accepts every frame of the socket's EtherType: for clients in tests. */
 export const acceptAllFilter: readonly BpfInstruction[] = [
   { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
 ];
