@@ -158,9 +158,25 @@ async function prepareControllersServer(): Promise<string> {
   throw new Error(`the controllers chose different API servers ${MAX_RESTARTS} times`);
 }
 
-/** MetalLB's VIP can't be moved, so its node may also run the active kube-controller-manager. */
+/**
+ * As with Herald, the node doesn't run the active kube-controller-manager, whose loss would delay
+ * NotReady. MetalLB's VIP can't be moved, so a reboot moves the manager instead.
+ */
 async function prepareMetalLb(role: Role): Promise<string> {
   const victim = await lab.answerer(INGRESS_VIP);
+  if ((await activeControllerManager(lab)) === victim) {
+    await lab.powerOff(victim);
+    await eventually(async () => assert.notEqual(await activeControllerManager(lab), victim), {
+      timeoutMs: 120_000,
+      what: "another kube-controller-manager",
+    });
+    await lab.restore(victim);
+    await lab.untilWhole();
+    await eventually(async () => assert.equal(await lab.answerer(INGRESS_VIP), victim), {
+      timeoutMs: 120_000,
+      what: "the VIP to return",
+    });
+  }
   await placeEtcdLeader(victim, role);
   return victim;
 }

@@ -15,7 +15,6 @@ export const SIMULATED: readonly Size[] = [10, 100, 250].map((nodes) => {
 });
 
 const METRICS = {
-  start: { metric: "time until all speakers are ready", unit: "s" },
   startMoves: { metric: "moves during the start", unit: "" },
   settle: { metric: "time to settle", unit: "s", goal: "< 30 s" },
   starvedMoves: { metric: "moves during CPU starvation", unit: "" },
@@ -33,7 +32,6 @@ export type Metric = keyof typeof METRICS;
 export type Report = (metric: Metric, value: number) => void;
 
 const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
-  "All are ready": ["start"],
   "Time to settle": ["settle"],
   "A node dies": ["failover"],
   "A quarter of the nodes die": ["quarter"],

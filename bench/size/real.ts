@@ -8,7 +8,7 @@ import { cpuSecondsOf } from "../cpu-time.ts";
 import { median } from "../median.ts";
 import { METALLB } from "../metallb-speaker.ts";
 import { IMAGE_ENVIRONMENT, memoryOf } from "../process-memory.ts";
-import { caseOf, type Report, reporterFor, type Size } from "./figures.ts";
+import { caseOf, type Metric, type Report, reporterFor, type Size } from "./figures.ts";
 
 /** After this time, every move is needless. The client watches for two more minutes. */
 const SETTLE_MS = 30_000;
@@ -52,11 +52,10 @@ export async function measureReal(trial: Trial): Promise<void> {
 
 /** Like each phase, returns the number of needless moves. */
 async function start(fleet: Fleet, { isMetalLb }: Trial, report: Report): Promise<number> {
-  const beginMs = Date.now();
   await fleet.startSpeakers(isMetalLb === true ? METALLB.template : undefined);
   await fleet.untilSpeakersReady();
-  report("start", (Date.now() - beginMs) / 1000);
-  const needless = await watch(fleet, "settle", report);
+  // MetalLB's speaker is ready as soon as it serves metrics, so its clock would start earlier.
+  const needless = await watch(fleet, isMetalLb === true ? undefined : "settle", report);
   report("startMoves", fleet.falseFailovers().length);
   return needless;
 }
@@ -78,7 +77,7 @@ async function starve(fleet: Fleet, trial: Trial, report: Report): Promise<numbe
 }
 
 /** Reports when the client saw the last move, and what the speakers cost afterwards. */
-async function watch(fleet: Fleet, metric: "settle" | "recover", report: Report): Promise<number> {
+async function watch(fleet: Fleet, metric: Metric | undefined, report: Report): Promise<number> {
   const beginMs = Date.now();
   await sleep(SETTLE_MS);
   // If two nodes answer for a VIP, the client's ARP request shows that as a move.
@@ -93,7 +92,7 @@ async function watch(fleet: Fleet, metric: "settle" | "recover", report: Report)
   report("memory", median(pids.map((pid) => memoryOf(pid).rss)));
   const hasLeaders = (await fleet.vips()).every((vip) => fleet.client.cache.has(vip));
   assert.ok(hasLeaders, "a VIP has never had a leader");
-  report(metric, secondsToLastMove(fleet, beginMs));
+  if (metric !== undefined) report(metric, secondsToLastMove(fleet, beginMs));
   return fleet.falseFailovers(beginMs + SETTLE_MS).length;
 }
 
