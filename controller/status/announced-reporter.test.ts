@@ -280,6 +280,17 @@ describe("the condition metallb.io/Announced", () => {
     expect([fixture.condition, isNew()]).toEqual([expect.stringMatching(/^False NoPods: /), false]);
   });
 
+  test("stays True if a port has no listener, and names that port", async () => {
+    const tested = l2Status("web", "node1", "FirstInRank", "Connected");
+    Object(tested.status).test.closedPorts = [443];
+    await begin(({ client: fresh }) => {
+      fresh.put(services, service("web", "10.0.0.1", { ports: [{ port: 80 }, { port: 443 }] }));
+      fresh.put(serviceL2Statuses, tested);
+    });
+    await fixture.pass(TRANSIENT_MS);
+    expect(fixture.condition).toMatch(/^True Reachable: .* No pod listens on TCP port 443\.$/);
+  });
+
   test("counts the nodes that announce over BGP, but not every step of an update", async () => {
     const { client } = await begin(({ client: fresh }) => {
       fresh.remove(l2Advertisements, { namespace, name: "layer2" });

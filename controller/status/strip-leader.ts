@@ -11,7 +11,7 @@ const ANY_TESTER = "Another node";
 export function stripLeader({ metadata, status }: CustomResource): CustomResource {
   const { name, namespace = "", uid = "", resourceVersion = "" } = metadata;
   const { serviceNamespace, serviceName, node, since, test } = fieldsOf(status);
-  const { result, ports, connections } = fieldsOf(test);
+  const fields = fieldsOf(test);
   return {
     metadata: { name, namespace, uid, resourceVersion },
     status: {
@@ -19,7 +19,7 @@ export function stripLeader({ metadata, status }: CustomResource): CustomResourc
       serviceName,
       node,
       since,
-      test: result === "Connected" ? { from: ANY_TESTER, result, ports, connections } : test,
+      test: fields["result"] === "Connected" ? { ...fields, from: ANY_TESTER } : test,
     },
   };
 }

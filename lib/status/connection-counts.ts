@@ -22,6 +22,3 @@ export function shareOf({ attempts, connected }: ConnectionCounts): number {
 export function isSimilarShare(a: number, b: number): boolean {
   return Math.abs(a - b) <= NOISE;
 }
-
-/** A test of a Service ends after this many ports that don't work, because each takes seconds. */
-export const MAX_FAILED_PORTS = 4;

@@ -38,6 +38,10 @@ export interface ConnectionTestStatus {
   readonly node: string | undefined;
   /** The TCP ports with this result. */
   readonly ports: readonly number[];
+  /** The TCP ports without a listener, if the result is about other ports. */
+  readonly closedPorts: readonly number[];
+  /** The number of TCP ports that the test left out. */
+  readonly skippedPorts: number;
   /** All 0 if no connection was tried. */
   readonly connections: ConnectionCounts;
 }
@@ -96,7 +100,7 @@ export function leaderStatus(resource: CustomResource): LeaderStatus {
 function connectionTestStatus(
   test: Readonly<Record<string, unknown>>,
 ): ConnectionTestStatus | undefined {
-  const { from, result, mac, node, ports } = test;
+  const { from, result, mac, node, ports, closedPorts } = test;
   if (result === undefined) return undefined;
   const { attempts, connected, refused } = fieldsOf(test["connections"]);
   return {
@@ -106,6 +110,8 @@ function connectionTestStatus(
     mac: optionalTextOf(mac),
     node: optionalTextOf(node),
     ports: Array.isArray(ports) ? ports.map(numberOf) : [],
+    closedPorts: Array.isArray(closedPorts) ? closedPorts.map(numberOf) : [],
+    skippedPorts: numberOf(test["skippedPorts"]),
     connections: {
       attempts: numberOf(attempts),
       connected: numberOf(connected),

@@ -6,6 +6,7 @@ import { EVENT_BURST, EVENT_REFILL_MS } from "../../lib/kube/event-recorder.ts";
 import { MAX_REPORTS } from "../../lib/status/speaker-status.ts";
 import { MAX_CLAIMS, MAX_INTERFACES, MAX_PEERS } from "../../speaker/election/messages/message.ts";
 import { MAX_CLIENTS } from "../../speaker/layer2/reverse-path.ts";
+import { MAX_TESTED_PORTS } from "../../speaker/main-thread/connection-test/service-outcome.ts";
 import { MAX_MEMBERSHIPS } from "../../speaker/main-thread/solicited-groups.ts";
 import { MAX_EXCLUDE_ENTRIES } from "../../speaker/settings/exclude-interfaces.ts";
 
@@ -40,6 +41,11 @@ const LIMITS: readonly {
     what: "IPv6 addresses that a node announces, multiplied by its interfaces",
     limit: MAX_MEMBERSHIPS,
     effect: "Further addresses can be unreachable. The speaker logs `groupNotJoined`",
+  },
+  {
+    what: "TCP ports of a Service that the connection test tries",
+    limit: MAX_TESTED_PORTS,
+    effect: "The result says how many it left out",
   },
   {
     what: "Entries in the list of excluded interfaces",

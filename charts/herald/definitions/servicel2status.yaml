@@ -124,6 +124,16 @@ spec:
                       type: array
                       items:
                         type: integer
+                    closedPorts:
+                      description: >-
+                        The TCP ports on which no pod listens. They count for the result only if
+                        all ports are closed.
+                      type: array
+                      items:
+                        type: integer
+                    skippedPorts:
+                      description: Number of TCP ports that the test left out.
+                      type: integer
                     connections:
                       description: >-
                         What became of the test's connections. Updated when the result or the share

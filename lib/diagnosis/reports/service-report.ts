@@ -46,6 +46,8 @@ export interface ServiceReport {
   readonly summary: string;
   /** Why it isn't reachable. */
   readonly problem?: Explanation;
+  /** With the state `reachable`: the TCP ports without a listener. Absent if there are none. */
+  readonly closedPorts?: readonly number[];
   /** Ready pods on nodes that are down. Connections to them fail. Absent if there are none. */
   readonly lostPods?: LostPods;
   /** Routes over nodes that are down, if those are the only reason why connections can fail. */
@@ -103,7 +105,14 @@ function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): s
 
 type State = Pick<
   ServiceReport,
-  "state" | "whyNotTested" | "awaitsTest" | "summary" | "problem" | "lostPods" | "staleRoutes"
+  | "state"
+  | "whyNotTested"
+  | "awaitsTest"
+  | "summary"
+  | "problem"
+  | "closedPorts"
+  | "lostPods"
+  | "staleRoutes"
 >;
 
 /**
@@ -128,7 +137,10 @@ function stateOf(entry: ServiceEntry, view: ClusterView): State {
   const reachability = reachabilityOf(entry, view.cluster);
   if (reachability === undefined) return withProblem("pending", explainPending(entry.object, view));
   const { kind, message: summary } = reachability;
-  if (kind === "reachable") return { state: kind, summary };
+  if (kind === "reachable") {
+    const { closedPorts } = reachability;
+    return { state: kind, summary, ...(closedPorts && { closedPorts }) };
+  }
   if (kind === "untested") {
     const { why, awaitsTest } = reachability;
     return { state: kind, summary, whyNotTested: why, ...(awaitsTest && { awaitsTest }) };

@@ -18,7 +18,9 @@ import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
 import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
 import { isArpFrame, SYN } from "../../wire/tcp-frame.ts";
+import type { TestResult } from "./connection-test.ts";
 import { ConnectionTester } from "./connection-tester.ts";
+import { combineAddresses, summarize } from "./service-outcome.ts";
 
 const namespace = "metallb-system";
 const NODES = ["node1", "node2", "node3", "node4"];
@@ -256,20 +258,67 @@ test("tests again if the pods change during a test", async () => {
   expect(fixture.tests).toHaveLength(3);
 });
 
-test.each<[PortState[], string, number[]]>([
-  [["open", "open"], "Connected", [1, 2]],
-  [["open", "closed"], "Refused", [2]],
-  [["open", "filtered"], "Silence", [2]],
-  [["filtered", "closed", "open", "closed"], "Refused", [2, 4]],
-  [["closed", "closed", "closed", "closed", "closed"], "Refused", [1, 2, 3, 4]],
-])("with the ports %j, writes %s for %j, and only once", async (states, result, ports) => {
+const times = (count: number, state: PortState): PortState[] =>
+  Array.from({ length: count }, () => state);
+
+test.each<[PortState[], object]>([
+  [["open", "open"], { result: "Connected", ports: [1, 2] }],
+  [["open", "closed"], { result: "Connected", ports: [1], closedPorts: [2] }],
+  [["open", "filtered"], { result: "Silence", ports: [2] }],
+  [
+    [...times(5, "closed"), "open", "filtered"],
+    { result: "Silence", ports: [7], closedPorts: [1, 2, 3, 4, 5] },
+  ],
+  [["closed", "filtered"], { result: "Silence", ports: [2], closedPorts: [1] }],
+  [times(5, "closed"), { result: "Refused", ports: [1, 2, 3, 4, 5] }],
+  [times(5, "filtered"), { result: "Silence", ports: [1, 2, 3, 4], skippedPorts: 1 }],
+])("with the ports %j, writes %j, and only once", async (states, expected) => {
   const fixture = new TesterFixture();
   fixture.ports = new Map(states.map((state, index) => [index + 1, state]));
   await fixture.pass(200_000);
-  expect(fixture.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
-    test: { result, ports },
+  expect(Object(fixture.client.peekAll(serviceL2Statuses)[0]?.status).test).toEqual({
+    from: "node3",
+    connections: expect.anything(),
+    ...expected,
   });
   expect(fixture.client.calls.filter(({ verb }) => verb === "patch")).toHaveLength(1);
+});
+
+test("forgets a closed port when it opens", async () => {
+  const fixture = new TesterFixture();
+  const written = (): unknown => Object(fixture.client.peekAll(serviceL2Statuses)[0]?.status).test;
+  fixture.ports = new Map([[80, "open"]]);
+  fixture.ports.set(443, "closed");
+  await fixture.pass(10_000);
+  expect(written()).toHaveProperty("closedPorts", [443]);
+  fixture.ports.set(443, "open");
+  await fixture.pass(70_000);
+  expect(written()).not.toHaveProperty("closedPorts");
+});
+
+test("finds FTP's port behind 1,000 passive ones, and tests only some of those", async () => {
+  const fixture = new TesterFixture();
+  fixture.ports = new Map(times(1000, "closed").map((state, index) => [30_000 + index, state]));
+  fixture.ports.set(21, "open");
+  await fixture.pass(300_000);
+  expect(fixture.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
+    test: { result: "Connected", ports: [21], skippedPorts: 901 },
+  });
+  expect(fixture.tests.length).toBeLessThan(200);
+});
+
+test.each<[TestResult[], object]>([
+  [["Refused", "Refused"], { result: "Connected", closedPorts: [443] }],
+  [["Connected", "Refused"], { result: "Refused", address: "1", ports: [443] }],
+  [["Refused", "Connected"], { result: "Refused", address: "0", ports: [443] }],
+])("a second port with %j on its two addresses gives %j", (results, expected) => {
+  const outcomes = results.map((result, index) => ({
+    result,
+    address: String(index),
+    connections: { attempts: 1, connected: Number(result === "Connected"), refused: 0 },
+  }));
+  const second = { ...combineAddresses(outcomes), port: 443 };
+  expect(summarize([{ result: "Connected", port: 80 }, second], 2)).toMatchObject(expected);
 });
 
 test("finds the last of 100 ports closed, and tests such a Service less often", async () => {
@@ -281,7 +330,7 @@ test("finds the last of 100 ports closed, and tests such a Service less often", 
   expect(fixture.tests.length).toBeLessThanOrEqual(50);
   await fixture.pass(110_000);
   expect(fixture.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
-    test: { result: "Refused", ports: [100] },
+    test: { result: "Connected", closedPorts: [100] },
   });
   expect(fixture.tests).toHaveLength(101);
 });

@@ -1,5 +1,5 @@
-/** Combines the tests of a Service's ports into one result. Pure. */
-import { type ConnectionCounts, MAX_FAILED_PORTS } from "../../../lib/status/connection-counts.ts";
+/** Chooses the ports of a Service to test, and combines their tests into one result. Pure. */
+import type { ConnectionCounts } from "../../../lib/status/connection-counts.ts";
 import type { TestOutcome, TestResult } from "./connection-test.ts";
 
 export interface PortOutcome extends TestOutcome {
@@ -10,7 +10,16 @@ export interface PortOutcome extends TestOutcome {
 export interface ServiceOutcome extends TestOutcome {
   /** The ports with this result. */
   readonly ports: readonly number[];
+  /** The ports without a listener, unless all are like that. Then they are the `ports`. */
+  readonly closedPorts?: readonly number[];
+  /** The number of TCP ports that the test left out, if any. */
+  readonly skippedPorts?: number;
 }
+
+/** Most TCP ports of one Service that are tested. */
+export const MAX_TESTED_PORTS = 100;
+/** A test ends after this many ports that fail and aren't just closed. Each takes many seconds. */
+const MAX_FAILED_PORTS = 4;
 
 /** These results are about the address, so they are the same for all ports. */
 const OF_ADDRESS: readonly TestResult[] = ["OtherHost", "NoHost", "NoRoute", "OtherNetwork"];
@@ -24,15 +33,67 @@ const WORST_FIRST: readonly TestResult[] = [
   "Connected",
 ];
 
+/**
+ * The ports in the order of their tests. Only the first port of a range comes early, so that FTP's
+ * passive ports, for example, can't use up the limit before the port that matters.
+ */
+export function portsToTest(tcpPorts: readonly number[]): number[] {
+  const all = new Set(tcpPorts);
+  const continuesRange = (port: number): number => Number(all.has(port - 1));
+  const ordered = tcpPorts.toSorted((a, b) => continuesRange(a) - continuesRange(b));
+  return ordered.slice(0, MAX_TESTED_PORTS);
+}
+
+/**
+ * The outcome of one port, from those of the Service's addresses: the first failure, or else the
+ * last success. A refusal keeps its `address` only if the port works on another one.
+ */
+export function combineAddresses(outcomes: readonly TestOutcome[]): TestOutcome {
+  const failure = outcomes.find(({ result }) => result !== "Connected");
+  // Without an outcome, this node has no address in any of the Service's IP families.
+  const outcome = failure ?? outcomes.at(-1) ?? { result: "OtherNetwork" };
+  const hasListener = outcomes.some(({ connections }) => (connections?.connected ?? 0) > 0);
+  const isOfAll = failure === undefined || (failure.result === "Refused" && !hasListener);
+  const { address: _address, ...ofAll } = outcome;
+  return isOfAll ? ofAll : outcome;
+}
+
+/** No pod listens on the port. That can be on purpose, as with FTP or a gateway. */
+function isClosed({ result, address }: TestOutcome): boolean {
+  return result === "Refused" && address === undefined;
+}
+
 /** Whether the result is clear already, so that the remaining ports needn't be tested. */
 export function isComplete(outcomes: readonly PortOutcome[]): boolean {
-  const failed = outcomes.filter(({ result }) => result !== "Connected");
+  const failed = outcomes.filter((each) => each.result !== "Connected" && !isClosed(each));
   const concernsAddress = failed.some(({ result }) => OF_ADDRESS.includes(result));
   return concernsAddress || failed.length >= MAX_FAILED_PORTS;
 }
 
-/** The worst result, and the ports that have it. Undefined if no port was tested. */
-export function summarize(outcomes: readonly PortOutcome[]): ServiceOutcome | undefined {
+/**
+ * The worst result, and the ports that have it. Closed ports count only if there are no others.
+ * Undefined if no port was tested.
+ *
+ * @param portCount the number of the Service's TCP ports
+ */
+export function summarize(
+  outcomes: readonly PortOutcome[],
+  portCount: number,
+): ServiceOutcome | undefined {
+  const sorted = outcomes.toSorted((a, b) => a.port - b.port);
+  const others = sorted.filter((each) => !isClosed(each));
+  const worst = worstOf(others.length > 0 ? others : sorted);
+  if (worst === undefined) return undefined;
+  const closedPorts = sorted.filter(isClosed).map(({ port }) => port);
+  const skippedPorts = portCount - outcomes.length;
+  return {
+    ...worst,
+    ...(others.length > 0 && closedPorts.length > 0 && { closedPorts }),
+    ...(skippedPorts > 0 && { skippedPorts }),
+  };
+}
+
+function worstOf(outcomes: readonly PortOutcome[]): ServiceOutcome | undefined {
   const byResult = Map.groupBy(outcomes, ({ result }) => result);
   const [worst = []] = WORST_FIRST.map((each) => byResult.get(each)).filter(Boolean);
   if (worst[0] === undefined) return undefined;

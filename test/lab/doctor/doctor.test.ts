@@ -15,7 +15,16 @@ import { auditArgs } from "../checker/api-traffic.ts";
 import { Checker } from "../checker/checker.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { expectErrors } from "../logged-errors.ts";
-import { CLIENTS_FAIL, FAULTS, GOOD, LATE, patch, SIDE_EFFECTS, SPREAD } from "./faults.ts";
+import {
+  CLIENTS_FAIL,
+  FAULTS,
+  GOOD,
+  LATE,
+  patch,
+  SIDE_EFFECTS,
+  SPREAD,
+  WITH_CLOSED_PORT,
+} from "./faults.ts";
 
 interface Finding {
   readonly reason: string;
@@ -134,6 +143,9 @@ describeOnLab(
       );
       await lab().apply(LATE.join("\n---\n"));
       await expectAddress(lab(), "late", "172.20.248.2");
+      await lab().apply(WITH_CLOSED_PORT);
+      await found(lab(), "ClosedPorts gateway");
+      await lab().kubectl(["delete", "service", "gateway"]);
       const address = await expectAddress(lab(), "web", "172.20.250.1");
       const { path, token } = labFolder(lab().name);
       // A conflict ends soon after the last claim, so they continue until doctor has found it.

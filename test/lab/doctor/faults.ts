@@ -39,6 +39,12 @@ export const LATE: readonly string[] = [
   web("late", "used"),
 ];
 
+/** A Service whose second port has no listener. */
+export const WITH_CLOSED_PORT = web("gateway", "a-main").replace(
+  "TCP}",
+  "TCP}, {name: https, port: 443, targetPort: 9}",
+);
+
 /** A Service with one pod on each node. */
 export const SPREAD: readonly string[] = [
   ...["node1", "node2"].map((nodeName) =>
@@ -237,10 +243,7 @@ export const CLIENTS_FAIL: readonly {
   {
     name: "closed",
     reason: "ConnectionRefused",
-    // Only its second port is closed.
-    cause: [
-      web("closed", "a-main").replace("TCP}", "TCP}, {name: https, port: 443, targetPort: 9}"),
-    ],
+    cause: [web("closed", "a-main").replace("targetPort: 8080", "targetPort: 9")],
   },
   {
     name: "portless",
