@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { readToken } from "../cluster/control-plane.ts";
 import { labFolder } from "../cluster/state.ts";
 import type { Lab } from "../lab.ts";
+import { poll } from "../poll.ts";
 
 /** Ports of /metrics in a lab, where a controller and a speaker share a node. */
 export const METRICS_PORT = { speaker: 9120, controller: 9121 } as const;
+
+/** The exit code of curl while a program that has just started has no certificate. */
+const HANDSHAKE_FAILED = 35;
 
 type Program = { readonly node: string; readonly program: keyof typeof METRICS_PORT };
 
@@ -28,7 +32,13 @@ export async function metricsOf(lab: Lab, from: Program): Promise<string> {
     `Authorization: Bearer ${readToken(labFolder(lab.name))}`,
     url,
   ];
-  const { code, stdout, stderr } = await lab.exec(from.node, curl);
+  const { code, stdout, stderr } = await poll(
+    async () => {
+      const result = await lab.exec(from.node, curl);
+      return result.code === HANDSHAKE_FAILED ? undefined : result;
+    },
+    { timeoutMs: 30_000, what: `the certificate of ${url} on ${from.node}` },
+  );
   assert.equal(code, 0, `${url} on ${from.node}: ${stderr} ${stdout}`);
   return stdout;
 }

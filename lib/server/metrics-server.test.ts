@@ -176,6 +176,24 @@ test("plain HTTP on request: metrics under MetalLB's names; port 0 is off", asyn
   expect(client.calls).toStrictEqual([]);
 });
 
+test("a self-signed certificate waits for the program's start", async () => {
+  const started = Promise.withResolvers<void>();
+  const late = await startMetricsServer({
+    host,
+    port: await freePort(),
+    registry: createSharedMetrics().registry,
+    guard: { ...guard(), selfSignsAfter: started.promise },
+  });
+  expect.assert(late !== undefined);
+  open.push(late);
+  // In the time that two other certificates take, this one would be done too.
+  await start(guard());
+  await start(guard());
+  await expect(get(late)).rejects.toThrow(/alert|EPROTO|ECONNRESET/i);
+  started.resolve();
+  await vi.waitFor(() => get(late), PATIENCE_MS);
+});
+
 test("HTTPS serves authorized clients, and tells others the missing permission", async () => {
   const server = await start(guard());
   const allowed = await get(server, { token: "prometheus" });

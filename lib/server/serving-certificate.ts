@@ -19,6 +19,8 @@ export interface ServingCertificateOptions {
   /** Names in a self-signed certificate, and the kind of its key. */
   readonly names: readonly [string, ...string[]];
   readonly key: "ecdsa" | "rsa";
+  /** A self-signed certificate isn't made before this resolves. */
+  readonly selfSignsAfter?: Promise<unknown> | undefined;
   /** Called with the first certificate, and with each that replaces it. */
   readonly onCertificate: (certificate: IssuedCertificate) => void;
   /** Stops the polling. */
@@ -32,9 +34,11 @@ export async function followCertificate({
   folder,
   names,
   key,
+  selfSignsAfter,
   onCertificate,
   signal,
 }: ServingCertificateOptions): Promise<void> {
+  if (folder === undefined) await selfSignsAfter;
   let served: string | undefined;
   let problem: string | undefined;
   while (!signal.aborted) {

@@ -32,7 +32,7 @@ export class Heartbeat {
 
   /** Milliseconds since the last beat, or since the creation if there was none. */
   lastBeatAgoMs(): number {
-    // All threads share the origin of hrtime, but not that of performance.now().
+    // All threads share the origin of hrtime.
     return Math.max(0, Number(process.hrtime.bigint() - Atomics.load(this.#time, 0)) / 1e6);
   }
 

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { PATIENCE_MS } from "../patience.ts";
 
@@ -53,6 +53,7 @@ test("dist holds Herald's programs and koffi's binary", async () => {
       "webhooks.mjs",
       "speaker.mjs",
       "packet-thread.mjs",
+      "go-regexp.mjs",
       "helm-test.mjs",
       "certificate-program.mjs",
       `koffi-linux-${process.arch}`,
@@ -135,63 +136,60 @@ test("speaker.mjs names the node name that it needs", async () => {
   expect(stdout + stderr).toContain("METALLB_NODE_NAME");
 });
 
-test.skipIf(process.getuid?.() !== 0)(
-  "needs root: speaker.mjs starts its packet thread from an empty directory",
-  async () => {
-    const kubeconfig = join(dist, "../kubeconfig");
-    const cluster = { name: "none", cluster: { server: "http://127.0.0.1:9" } };
-    writeFileSync(
-      kubeconfig,
-      JSON.stringify({
-        apiVersion: "v1",
-        kind: "Config",
-        clusters: [cluster],
-        contexts: [{ name: "none", context: { cluster: "none", user: "none" } }],
-        users: [{ name: "none", user: {} }],
-        "current-context": "none",
-      }),
-    );
-    // A new network namespace, so that no packet leaves the machine.
-    const child = spawn(
-      "unshare",
-      ["--net", process.execPath, join(dist, "speaker.mjs"), "--log-level=debug"],
-      {
-        cwd: dist,
-        env: {
-          PATH: process.env["PATH"] ?? "",
-          KUBECONFIG: kubeconfig,
-          METALLB_NODE_NAME: "node1",
-          METALLB_NAMESPACE: "metallb-system",
-        },
-        stdio: ["ignore", "pipe", "pipe"],
-      },
-    );
-    let output = "";
-    try {
-      await new Promise<void>((done, fail) => {
-        const limit = setTimeout(
-          () => fail(new Error(`no packet thread:\n${output}`)),
-          PATIENCE_MS,
-        );
-        const read = (chunk: Buffer): void => {
-          output += chunk.toString();
-          if (output.includes('"event":"interfaces"')) {
-            clearTimeout(limit);
-            done();
-          }
-        };
-        child.stdout.on("data", read);
-        child.stderr.on("data", read);
-        child.on("exit", (code) => fail(new Error(`ended with ${code}:\n${output}`)));
-      });
-    } finally {
-      child.removeAllListeners("exit");
-      child.kill("SIGTERM");
-    }
-    expect(output).toContain('"event":"interfaces"');
-  },
-  30_000,
-);
+/** Runs a program without an API server until it logs the event, and returns all its output. */
+async function outputUntil(event: string, program: string, args: string[]): Promise<string> {
+  const kubeconfig = join(dist, "../kubeconfig");
+  writeFileSync(
+    kubeconfig,
+    JSON.stringify({
+      apiVersion: "v1",
+      kind: "Config",
+      clusters: [{ name: "none", cluster: { server: "https://127.0.0.1:9" } }],
+      contexts: [{ name: "none", context: { cluster: "none", user: "none" } }],
+      users: [{ name: "none", user: {} }],
+      "current-context": "none",
+    }),
+  );
+  // A new network namespace, so that no packet leaves the machine.
+  const isolated = ["--net", "sh", "-c", 'exec "$@" 2>&1', "sh", process.execPath];
+  const child = spawn("unshare", [...isolated, join(dist, program), ...args], {
+    cwd: dist,
+    env: {
+      PATH: process.env["PATH"] ?? "",
+      KUBECONFIG: kubeconfig,
+      METALLB_NODE_NAME: "node1",
+      METALLB_NAMESPACE: "metallb-system",
+      NODE_DEBUG_NATIVE: "CODE_CACHE",
+    },
+    timeout: PATIENCE_MS,
+  });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let output = "";
+  for await (const chunk of child.stdout) {
+    output += String(chunk);
+    if (output.includes(`"event":"${event}"`)) return output;
+  }
+  return assert.fail(`${program} didn't log ${event}:\n${output}`);
+}
+
+describe.skipIf(process.getuid?.() !== 0)("needs root: from an empty directory", () => {
+  // A V8 flag that is set too early would make Node.js compile a hundred of its modules again.
+  test.each([
+    ["speaker.mjs", "interfaces"],
+    ["controller.mjs", "running"],
+  ])("%s starts with the bytecode that Node.js ships", async (program, event) => {
+    const output = await outputUntil(event, program, ["--log-level=debug"]);
+    const count = (word: string): number => output.split(`is ${word}`).length - 1;
+    expect(count("rejected")).toBeLessThan(count("accepted") / 4);
+  });
+
+  test("the packet thread finds the library for Go's regular expressions", async () => {
+    const file = join(dist, "../excludel2.yaml");
+    writeFileSync(file, 'announcedInterfacesToExclude: ["(?i)^LO$"]');
+    const args = ["--log-level=debug", `--excludel2=${file}`];
+    expect(await outputUntil("interfaces", "speaker.mjs", args)).toContain("excluded");
+  });
+});
 
 test("the plugin says which version of Node.js it needs", async () => {
   const older =
