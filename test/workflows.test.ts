@@ -16,6 +16,13 @@ function jobsOf(file: string): Readonly<Record<string, Job>> {
   return (workflow as { jobs: Record<string, Job> }).jobs;
 }
 
+test("the workflows use the version of kind that the tests use", () => {
+  const read = (file: string): string => readFileSync(join(CHECKOUT, file), "utf8");
+  const version = /^kind_version=(.*)/m.exec(read("scripts/setup.d/kind.sh"))?.[1];
+  const used = read(".github/workflows/platforms.yaml").match(/(?<=k8s\.io\/kind@)\S+/g);
+  expect(new Set(used)).toEqual(new Set([version]));
+});
+
 test("the image, the charts, and a release wait only for `make test`", () => {
   const { test: gate, publish, release } = jobsOf(".github/workflows/publish.yaml");
   expect([gate?.needs, publish?.needs, release?.needs]).toEqual([undefined, "test", "publish"]);

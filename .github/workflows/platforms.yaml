@@ -21,9 +21,9 @@ jobs:
           - platform: k3s
             tool: github.com/k3d-io/k3d/v5@v5.8.3
           - platform: calico
-            tool: sigs.k8s.io/kind@v0.30.0
+            tool: sigs.k8s.io/kind@v0.33.0
           - platform: cilium
-            tool: sigs.k8s.io/kind@v0.30.0
+            tool: sigs.k8s.io/kind@v0.33.0
     env:
       PLATFORM: ${{ matrix.platform }}
       TOOL: ${{ matrix.tool }}
@@ -36,8 +36,7 @@ jobs:
       # The runner has Docker, helm, and kubectl.
       - run: sudo env "PATH=$PATH" test/platforms/run "$PLATFORM"
 
-  # The newest version of Kubernetes on kind, and the oldest one that docs/guides/install.md promises. Each image of a node
-  # needs the release of kind that it was built for.
+  # The newest version of Kubernetes on kind, and the oldest one that docs/guides/install.md promises.
   kind:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -45,11 +44,9 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - kind: v0.33.0
-            image: kindest/node:v1.37.0@sha256:a1ed56cfb0e7b93589bdf97c8cd566405a265939e3620fc4f5de89adff580ae5
+          - image: kindest/node:v1.37.0@sha256:a1ed56cfb0e7b93589bdf97c8cd566405a265939e3620fc4f5de89adff580ae5
             proxy: nftables
-          - kind: v0.29.0
-            image: kindest/node:v1.30.13@sha256:397209b3d947d154f6641f2d0ce8d473732bd91c87d9575ade99049aa33cd648
+          - image: kindest/node:v1.30.13@sha256:397209b3d947d154f6641f2d0ce8d473732bd91c87d9575ade99049aa33cd648
             proxy: iptables
     env:
       HERALD_KIND_IMAGE: ${{ matrix.image }}
@@ -58,8 +55,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: sudo env "PATH=$PATH" GOBIN=/usr/local/bin go install "sigs.k8s.io/kind@$KIND"
-        env:
-          KIND: ${{ matrix.kind }}
+      - run: sudo env "PATH=$PATH" GOBIN=/usr/local/bin go install sigs.k8s.io/kind@v0.33.0
       - run: sudo env "PATH=$PATH" make setup build image
       - run: sudo --preserve-env=HERALD_KIND_IMAGE,HERALD_KIND_PROXY env "PATH=$PATH" npm run kind-test
