@@ -39,6 +39,37 @@ function manualWorker(): {
 }
 
 describe("WorkQueue", () => {
+  test("a worker that adds its own key at once is still the only one that has it", async () => {
+    const { clock, queue } = setUp();
+    const { worker, started, finish } = manualWorker();
+    queue.add("a");
+    const addsItself = (key: string): Promise<WorkResult> => {
+      if (started.length === 0) queue.add(key);
+      return worker(key);
+    };
+    queue.run(addsItself, { concurrency: 2 });
+    await clock.advance(0);
+    expect(started).toEqual(["a"]);
+    finish("done");
+    await clock.advance(0);
+    expect(started).toEqual(["a", "a"]);
+  });
+
+  test("rechecks come last, one at a time, and don't shorten a wait", async () => {
+    const { clock, queue } = setUp();
+    const { worker, started, finish } = manualWorker();
+    queue.addAfter("waits", 1_000);
+    for (const key of ["fails", "urgent"]) queue.add(key);
+    for (const key of ["waits", "fails", "a", "b"]) queue.recheck(key);
+    expect(queue.depth).toBe(2);
+    queue.run(worker, { concurrency: 9 });
+    await clock.advance(0);
+    expect(started).toEqual(["fails", "urgent", "a"]);
+    for (const result of ["retry", "done", "done"] as const) finish(result);
+    await clock.advance(0);
+    expect(started.slice(3)).toEqual(["b"]);
+  });
+
   test("a key added twice is worked on once, in the order of arrival", async () => {
     const { clock, queue } = setUp();
     const seen: string[] = [];
