@@ -9,6 +9,14 @@ if (!Number.isInteger(SEED) || SEED < 1 || SEED > 2 ** 30) {
   throw new Error("HERALD_SEED isn't a valid seed. Use a whole number from 1 to 2^30.");
 }
 
+/**
+ * The options of `fc.assert` for a test of random histories: `sample` of them, or as many as
+ * `HERALD_HISTORIES` says.
+ */
+export function histories(sample: number): { readonly numRuns: number } {
+  return { numRuns: Number(process.env["HERALD_HISTORIES"] ?? sample) };
+}
+
 /** For tests that run several times: `count` consecutive seeds. */
 export function seeds(count: number, first = SEED): number[] {
   return Array.from({ length: count }, (_, index) => first + index);

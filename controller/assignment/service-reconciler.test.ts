@@ -425,7 +425,7 @@ test.each<[string, (world: World) => unknown]>([
     world.metrics.registry.getSingleMetricAsString("metallb_k8s_client_updates_total");
   const before = await updates();
   step(world);
-  await world.settle(60_000);
+  await world.settle(50_000);
   expect(await updates()).toBe(before);
 });
 

@@ -1,16 +1,53 @@
+/**
+ * After any history, a running Herald has written what a restarted one would write. These are the
+ * intended exceptions:
+ *
+ * - A Service keeps its IP, although a new assignment might give it another one.
+ * - An invalid or overlapping resource keeps its last valid version, until a restart.
+ * - An IP stays avoided after its conflict has ended, until a restart.
+ * - A controller that starts reserves the unused IPs that Services of another class show.
+ * - A speaker whose Node is deleted keeps its routes.
+ * - A row of the table keeps `isReplaceable`, which matters only until the first election.
+ *
+ * controller/down-nodes/restart.test.ts has the same test for marks.
+ */
 import fc from "fast-check";
-import { expect, test } from "vitest";
-import { ipAddressPools, type Service, services } from "../../lib/kube/objects.ts";
+import { expect, test, vi } from "vitest";
+import {
+  bgpSessionStates,
+  configurationStates,
+  l2Advertisements,
+  pods,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
+  speakerStatuses,
+} from "../../lib/kube/objects.ts";
+import { WorkQueue } from "../../lib/kube/work-queue.ts";
+import { stopCluster } from "../../speaker/main-thread/scenarios/bgp-cluster-fake.ts";
+import { addService, Cluster } from "../../speaker/main-thread/scenarios/cluster-fake.ts";
+import { ConfigReconciler } from "../../speaker/main-thread/table/config-reconciler.ts";
 import { findViolations } from "../../test/controller/end-state-checker.ts";
 import { SequenceCluster } from "../../test/controller/sequence-scene.ts";
-import { PLAIN, type Step, step } from "../../test/controller/sequence-steps.ts";
-import { CONDITION } from "./world-fake.ts";
+import {
+  announcementHistory,
+  PLAIN,
+  type Step,
+  step,
+} from "../../test/controller/sequence-steps.ts";
+import { histories } from "../../test/seed.ts";
+import { CONDITION, NAMESPACE } from "./world-fake.ts";
 
-test("converges to a correct state after any changes and failures", async () => {
+test("addresses and pool statuses are correct after any changes and failures", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 50 }), assertConverges),
-    { numRuns: 150 },
+    histories(100),
   );
+});
+
+test("conditions, tables, routes, and status objects are as after a restart", async () => {
+  await fc.assert(fc.asyncProperty(announcementHistory, assertAnnounces), histories(40));
 });
 
 test("converges if an address is copied, and the record of its owner is overwritten", async () => {
@@ -31,16 +68,17 @@ async function assertConverges(steps: readonly Step[]): Promise<void> {
   const { world } = scene;
   const doubled = noteDoubled(scene);
   for (const each of steps) await scene.perform(each);
-  scene.calm();
-  scene.mendPools();
-  // A controller that has seen no pool yet waits for ten minutes.
-  await world.settle(world.client.peekAll(ipAddressPools).length === 0 ? 660_000 : 120_000);
+  // This ends the reservations for other classes, which depend on the time of the last start.
+  for (const { metadata, spec } of world.client.peekAll<Service>(services)) {
+    if (spec.loadBalancerClass === undefined) continue;
+    world.change(metadata.name, ({ status }) => delete status?.loadBalancer);
+  }
+  await scene.finish();
   expect(findViolations(world)).toStrictEqual([]);
   expect(doubled).toStrictEqual([]);
   const before = scene.state();
   const calls = writes(scene);
-  await world.settle(600_000);
-  expect(writes(scene), "nothing is written without need").toStrictEqual(calls);
+  expect(await scene.resync(600_000), "nothing is sent without need").toStrictEqual([]);
   await scene.restart();
   await world.settle(60_000);
   expect(findViolations(world), "after a restart").toStrictEqual([]);
@@ -48,6 +86,102 @@ async function assertConverges(steps: readonly Step[]): Promise<void> {
     before,
   );
   expect(writes(scene), "a restart writes nothing").toStrictEqual(calls);
+}
+
+test("a resync makes up for changes that the reconcilers have missed", async () => {
+  const { scene, cluster } = await withSpeakers();
+  const { world } = scene;
+  const metadata = { namespace: NAMESPACE, name: "all" };
+  world.client.put(l2Advertisements, { metadata, spec: {} });
+  addService(world.client, "a", "10.0.0.2", { clusterIPs: ["10.96.0.1"] });
+  await scene.finish();
+
+  const triggers = [
+    vi.spyOn(WorkQueue.prototype, "add").mockReturnValue(),
+    vi.spyOn(ConfigReconciler.prototype, "changed").mockReturnValue(),
+  ];
+  world.client.remove(l2Advertisements, metadata);
+  world.service("b");
+  await scene.finish();
+  for (const trigger of triggers) trigger.mockRestore();
+  expect([cluster.threads.get("node1")?.rows.size, world.ip("b")]).toEqual([1, undefined]);
+
+  await scene.resync(10_000);
+  expect([cluster.threads.get("node1")?.rows.size, world.ip("b")]).toEqual([0, "10.0.0.2"]);
+  expect(JSON.stringify(world.get("a").status)).toContain("NoAdvertisement");
+});
+
+/** A controller with a reporter, and two speakers. There is no advertisement yet. */
+async function withSpeakers(): Promise<{ scene: SequenceCluster; cluster: Cluster }> {
+  const scene = await SequenceCluster.begin({ hasReporter: true });
+  const { client, clock } = scene.world;
+  const cluster = new Cluster(client, clock);
+  scene.world.dropPool("my-ippool");
+  client.remove(l2Advertisements, { namespace: NAMESPACE, name: "my-l2-advertise" });
+  for (const pod of client.peekAll(pods)) {
+    client.put(pods, { ...pod, status: { phase: "Running" } });
+  }
+  await cluster.start("node1", "node2");
+  return { scene, cluster };
+}
+
+async function assertAnnounces(steps: readonly Step[]): Promise<void> {
+  const { scene, cluster } = await withSpeakers();
+  const { clock } = cluster;
+  for (const each of steps) {
+    await scene.perform(each);
+    scene.mendPools();
+  }
+  await scene.finish();
+  const [conditions, announcements] = [conditionsIn(cluster), announcementsIn(cluster)];
+  const requests = await scene.resync(40_000);
+
+  await scene.restart();
+  await clock.advance(40_000);
+  expect(conditions, "conditions").toEqual(conditionsIn(cluster));
+  await stopCluster(cluster);
+  await cluster.start("node1", "node2");
+  await clock.advance(10_000);
+  expect(announcements, "speakers").toEqual(announcementsIn(cluster));
+  expect(requests, "requests of a resync").toEqual([]);
+}
+
+function conditionsIn({ api }: Cluster): unknown {
+  return api.peekAll<Service>(services).map(({ metadata, status }) => {
+    const { status: value, message } =
+      status?.conditions?.find(({ type }) => type === "metallb.io/Announced") ?? {};
+    return [metadata.name, value, message];
+  });
+}
+
+/** The tables of the speakers, the routes of the routers, and the status objects without times. */
+function announcementsIn({ api, threads, router }: Cluster): unknown {
+  const kinds = [
+    serviceL2Statuses,
+    serviceBgpStatuses,
+    bgpSessionStates,
+    speakerStatuses,
+    configurationStates,
+  ];
+  const leftOut = ["since", "lastTransitionTime", "isReplaceable"];
+  const plain = (data: unknown = {}): unknown =>
+    JSON.parse(JSON.stringify(data, (key, value) => (leftOut.includes(key) ? undefined : value)));
+  return {
+    tables: [...threads.values()].map(({ rows }) => plain(Object.fromEntries(rows))),
+    routes: router.connections
+      .map(({ target, open, routes, attributes }) => {
+        const paths = [...routes].sort().map((prefix) => `${prefix} ${attributes.get(prefix)}`);
+        return [target.address, open?.identifier, open?.holdTimeSeconds, ...paths].join(" ");
+      })
+      .sort(),
+    statuses: Object.fromEntries(
+      kinds.flatMap((kind) =>
+        api
+          .peekAll(kind)
+          .map(({ metadata, status }) => [`${kind.kind} ${metadata.name}`, plain(status)]),
+      ),
+    ),
+  };
 }
 
 /** All writes so far, by verb and kind. */

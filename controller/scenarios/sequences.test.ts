@@ -8,6 +8,7 @@ import { type CoreEvent, events, type Service, services } from "../../lib/kube/o
 import { entitled, findViolations, overtaken } from "../../test/controller/end-state-checker.ts";
 import { SequenceCluster } from "../../test/controller/sequence-scene.ts";
 import { calmStep, type Step } from "../../test/controller/sequence-steps.ts";
+import { histories } from "../../test/seed.ts";
 import { CONDITION } from "./world-fake.ts";
 
 const PROBLEMS: readonly string[] = [
@@ -139,7 +140,8 @@ async function follow(steps: readonly Step[]): Promise<void> {
 }
 
 test("every step has a correct result, no needless move, and one event per change", async () => {
-  await fc.assert(fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow), {
-    numRuns: 40,
-  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow),
+    histories(40),
+  );
 });

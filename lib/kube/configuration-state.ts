@@ -99,14 +99,14 @@ export class ConfigurationStateWriter {
     this.#errors.set(part, ofPart);
     const errors = [...this.#errors.values()].flat();
     const result = errors.length === 0 ? "Valid" : "Invalid";
+    const errorSummary = errors
+      .map((error) => `configuration error: ${error}`)
+      .join("\n")
+      .slice(0, MAX_SUMMARY);
+    // Otherwise, each resync would cut a backoff short.
+    if (errorSummary === this.#summary?.errorSummary) return result;
     if (this.#summary?.result !== result) this.#sinceWallMs = this.#options.clock.wallMs();
-    this.#summary = {
-      result,
-      errorSummary: errors
-        .map((error) => `configuration error: ${error}`)
-        .join("\n")
-        .slice(0, MAX_SUMMARY),
-    };
+    this.#summary = { result, errorSummary };
     this.#queue.add(KEY);
     return result;
   }

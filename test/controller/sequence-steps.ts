@@ -1,8 +1,24 @@
 /**
  * Possible events in a cluster, as steps for fast-check: requests of users, changes of pools and
- * namespaces, statuses that others write, and failures.
+ * namespaces, statuses that others write, failures, and changes of what speakers read.
  */
 import fc from "fast-check";
+import { NAMESPACE } from "../../controller/scenarios/world-fake.ts";
+import {
+  bgpAdvertisements,
+  bgpPeers,
+  configurationStates,
+  endpointSlices,
+  type KubeObject,
+  l2Advertisements,
+  nodes,
+  type ObjectMeta,
+  pods,
+  type ResourceType,
+  SERVICE_NAME_LABEL,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+} from "../../lib/kube/objects.ts";
 
 /** Layouts by pool. Those of `r` and `s` overlap with some of `p`. */
 export const LAYOUTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
@@ -209,7 +225,129 @@ const events = [
   { weight: 1, arbitrary: restart },
 ] as const;
 
+const waits = (...times: number[]): fc.Arbitrary<{ kind: "wait"; ms: number }> =>
+  fc.record({ kind: fc.constant("wait"), ms: fc.constantFrom(...times) });
+const resync = fc.record({ kind: fc.constant("resync" as const) });
+/** The Service gets an external IP, or else another class, with this IP in its status. */
+const use = fc.record({
+  kind: fc.constant("use" as const),
+  name: names,
+  ip: fc.constantFrom("10.0.0.1", "10.0.0.2", "10.0.1.1"),
+  isExternal: fc.boolean(),
+});
+
+/** A field that an object has in one of three cases. */
+function sometimes<T>(...values: T[]): fc.Arbitrary<T | undefined> {
+  return fc.constantFrom<T | undefined>(
+    ...values.flatMap((value) => [undefined, undefined, value]),
+  );
+}
+
+/** Creates or replaces one of these objects. */
+function put(
+  type: ResourceType<KubeObject>,
+  metadata: fc.Arbitrary<ObjectMeta>,
+  body: Record<string, fc.Arbitrary<unknown>>,
+): fc.Arbitrary<{ kind: "put"; type: ResourceType<KubeObject>; object: KubeObject }> {
+  const object = fc.record({ metadata, ...body });
+  return fc.record({ kind: fc.constant("put"), type: fc.constant(type), object });
+}
+
+function own(...choices: string[]): fc.Arbitrary<ObjectMeta> {
+  return fc.constantFrom(...choices.map((name) => ({ namespace: NAMESPACE, name })));
+}
+
+const NODES = ["node1", "node2", "node3"] as const;
+const truth = fc.constantFrom("True", "True", "True", "False");
+const node = put(
+  nodes,
+  fc.record({
+    name: fc.constantFrom(...NODES),
+    labels: fc.record({
+      zone: fc.constantFrom("x", "y"),
+      "node.kubernetes.io/exclude-from-external-load-balancers": sometimes(""),
+    }) as fc.Arbitrary<Record<string, string>>,
+  }),
+  {
+    spec: fc.record({ unschedulable: sometimes(true) }),
+    status: fc.record({
+      addresses: sometimes(
+        ...["192.0.2.1", "10.0.0.2"].map((address) => [{ type: "ExternalIP", address }]),
+      ),
+      conditions: fc.tuple(
+        fc.record({ type: fc.constant("Ready"), status: truth }),
+        fc.record({ type: fc.constant("NetworkUnavailable"), status: sometimes("True") }),
+      ),
+    }),
+  },
+);
+
+function sliceOf(services: readonly string[]): ReturnType<typeof put> {
+  const metadata = fc.tuple(fc.constantFrom(...services), fc.nat(1)).map(([name, index]) => ({
+    namespace: "default",
+    name: `${name}-${index}`,
+    labels: { [SERVICE_NAME_LABEL]: name },
+  }));
+  const endpoint = fc.record({
+    addresses: fc.constant(["10.1.1.1"]),
+    nodeName: fc.constantFrom(...NODES),
+    conditions: sometimes({ ready: false }, { ready: false, serving: true, terminating: true }),
+  });
+  const endpoints = fc.array(endpoint, { minLength: 1, maxLength: 3 });
+  return put(endpointSlices, metadata, { addressType: fc.constant("IPv4"), endpoints });
+}
+
+const nodeSelectors = sometimes([{ matchLabels: { zone: "x" } }]);
+const selectors = {
+  nodeSelectors,
+  serviceSelectors: sometimes([{ matchLabels: { tier: "front" } }]),
+  ipAddressPools: sometimes(["p"], ["p", "q"]),
+};
+const l2Advertisement = put(l2Advertisements, own("one", "two"), {
+  spec: fc.record({ ...selectors, interfaces: sometimes(["eth0"], ["eth1"]) }),
+});
+const bgpAdvertisement = put(bgpAdvertisements, own("one", "two"), {
+  spec: fc.record({ ...selectors, peers: sometimes(["r1"]), communities: sometimes(["1:2"]) }),
+});
+const peer = fc.constantFrom(1, 2).chain((router) =>
+  put(bgpPeers, own(`r${router}`), {
+    spec: fc.record({
+      myASN: fc.constant(64_512),
+      peerASN: fc.constant(64_513),
+      peerAddress: fc.constant(`172.20.0.${router}`),
+      // The fake router sends no keepalives.
+      holdTime: fc.constantFrom("1h", "2h"),
+      nodeSelectors,
+    }),
+  }),
+);
+
+/** Deletes one of the objects of a kind, if there is any. */
+function drop(...types: ResourceType<KubeObject>[]): fc.Arbitrary<Drop> {
+  return fc.record({
+    kind: fc.constant("drop"),
+    type: fc.constantFrom(...types),
+    index: fc.nat(5),
+  });
+}
+type Drop = { kind: "drop"; type: ResourceType<KubeObject>; index: number };
+
+/** A Service that gets an address of the first pool, and often shares it. */
+function announced(name: (typeof NAMES)[number], port: number): typeof replace {
+  const varying = fc.record({
+    key: fc.constantFrom("k", "k", ""),
+    ips: fc.constantFrom("", "10.0.0.1"),
+    local: fc.boolean(),
+    front: fc.boolean(),
+  });
+  const shape = varying.map((fields) => ({ ...PLAIN, ports: [port], ...fields }));
+  return fc.record({ kind: fc.constant("replace"), name: fc.constant(name), shape });
+}
+
 const faults = [
+  { weight: 1, arbitrary: resync },
+  { weight: 1, arbitrary: use },
+  { weight: 1, arbitrary: fc.oneof(node, drop(nodes)) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("kill" as const) }) },
   {
     weight: 2,
@@ -245,14 +383,46 @@ const faults = [
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("release" as const) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("relist" as const) }) },
-  {
-    weight: 6,
-    arbitrary: fc.record({ kind: fc.constant("wait" as const), ms: fc.constantFrom(0, 5, 300) }),
-  },
+  { weight: 6, arbitrary: waits(0, 5, 300) },
 ] as const;
 
 /** One event without failures. */
 export const calmStep = fc.oneof(...events);
 /** One event, a failure, or a pause. */
 export const step = fc.oneof(...events, ...faults);
+
+/** An event that matters for the announcement of the Services a, b, and c. */
+const announcementStep = fc.oneof(
+  { weight: 3, arbitrary: calmStep },
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      kind: fc.constant("change" as const),
+      name: fc.constantFrom(...NAMES.slice(0, 3)),
+      shape: anyShape.map((each): Shape => ({
+        ...each,
+        ips: each.front ? "10.0.0.1" : "10.0.0.2",
+      })),
+      field: fc.constantFrom("local", "front", "key", "ips"),
+    }),
+  },
+  { weight: 3, arbitrary: sliceOf(NAMES.slice(0, 3)) },
+  { weight: 5, arbitrary: fc.oneof(node, l2Advertisement, bgpAdvertisement, peer, use) },
+  { weight: 4, arbitrary: drop(endpointSlices, l2Advertisements, bgpAdvertisements, bgpPeers) },
+  { weight: 1, arbitrary: drop(pods, serviceL2Statuses, serviceBgpStatuses, configurationStates) },
+  { weight: 1, arbitrary: resync },
+  { weight: 8, arbitrary: waits(30, 3_000, 3_000, 40_000) },
+);
+
+/** Three Services with pods and advertisements, and then some events. */
+export const announcementHistory: fc.Arbitrary<Step[]> = fc
+  .tuple(
+    fc.tuple(announced("a", 80), announced("b", 81), announced("c", 82)),
+    fc.tuple(sliceOf(["a"]), sliceOf(["b"]), sliceOf(["c"]), peer, bgpAdvertisement),
+    fc.array(l2Advertisement, { maxLength: 1 }),
+    fc.tuple(waits(3_000)),
+    fc.array(announcementStep, { minLength: 1, maxLength: 16, size: "max" }),
+  )
+  .map((parts) => parts.flat());
+
 export type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;

@@ -81,6 +81,11 @@ export class PoolWarnings {
     if (isDeepStrictEqual([usable, onLoopback], [this.#interfaces, this.#onLoopback])) return;
     this.#interfaces = usable;
     this.#onLoopback = onLoopback;
+    this.recheck();
+  }
+
+  /** Call it when the addresses of this node have changed. */
+  recheck(): void {
     if (this.#config !== undefined) this.checkPools(this.#config);
   }
 
