@@ -40,6 +40,7 @@ const FILES = {
     "test/commands.test.ts",
     "test/crds/crds.test.ts",
     "test/image/image.test.ts",
+    "test/ports/ports.test.ts",
   ],
   unit: ["**/*.test.{ts,tsx}"],
 };

@@ -5,17 +5,10 @@
  * header, which a browser never adds by itself.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
-import { createServer, type IncomingMessage } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import {
-  type HttpResponse,
-  type HttpServer,
-  listen,
-  listenerOf,
-  type Route,
-  SERVER_LIMITS,
-  text,
-} from "../../lib/server/http-server.ts";
+import { type HttpResponse, HttpService, text } from "../../lib/server/connections.ts";
+import { type HttpServer, listen, type Route, routerOf } from "../../lib/server/http-server.ts";
 import type { PageFiles } from "../context.ts";
 import type { Playground } from "./model/playground.ts";
 
@@ -108,7 +101,7 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
     purpose: "the page",
     host: HOST,
     port,
-    server: createServer(SERVER_LIMITS, listenerOf(routes, actions)),
+    service: new HttpService({ answer: routerOf(routes, actions) }),
   });
   return { ...server, url: `http://${HOST}:${server.port}/#${key}` };
 }

@@ -1,7 +1,7 @@
 import { request as httpsRequest } from "node:https";
-import { createServer } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
 import { type HttpServer, listen } from "../../lib/server/http-server.ts";
@@ -45,11 +45,11 @@ async function start(
 ): Promise<void> {
   const json = createJsonServer({
     certificate: certificate(0),
+    clock: new FakeClock(),
     routes: new Map(Object.entries(routes)),
     ...rest,
   });
-  const tcp = createServer((socket) => json.accept(socket));
-  server = { ...json, ...(await listen({ purpose: "tests", host: HOST, port: 0, server: tcp })) };
+  server = { ...json, ...(await listen({ purpose: "tests", host: HOST, port: 0, service: json })) };
 }
 
 interface Sent {
@@ -135,7 +135,10 @@ describe("the JSON server", () => {
     expect(await send(), "and continues").toMatchObject({ code: 200 });
   });
 
-  test("holds no more bodies at once than fit, and takes further ones afterwards", async () => {
+  test.each([
+    ["long", JSON.stringify("x".repeat(MAX_BODY_BYTES - 2))],
+    ["intricate", JSON.stringify(Array.from({ length: MAX_VALUES / 4 - 1 }, () => 0))],
+  ])("holds no more %s bodies at once than fit, and takes more afterwards", async (_, body) => {
     const release = Promise.withResolvers<void>();
     let inside = 0;
     const wait: JsonRoute = async () => {
@@ -144,10 +147,11 @@ describe("the JSON server", () => {
       return {};
     };
     await start({ "/": wait, "/next": () => ({}) });
-    const body = JSON.stringify("x".repeat(MAX_BODY_BYTES - 2));
     const large = Array.from({ length: MAX_BODIES_BYTES / MAX_BODY_BYTES }, () => send({ body }));
     await expect.poll(() => inside).toBe(large.length);
-    expect(await send({ path: "/next" })).toMatchObject({ code: 503 });
+    expect(await send({ path: "/next", body: `[${"0,".repeat(3_000)}0]` })).toMatchObject({
+      code: 503,
+    });
     release.resolve();
     await Promise.allSettled(large);
     expect(await send({ path: "/next" })).toMatchObject({ code: 200 });
@@ -166,23 +170,6 @@ describe("the JSON server", () => {
     await expect.poll(async () => (await send({ body })).code).toBe(200);
   });
 
-  test("closes the connection of a client that sends its request slowly", async () => {
-    await start({ "/": () => ({}) }, { requestMs: 100 });
-    const letGo = async (begin: string): Promise<void> => {
-      const socket = await open(server?.port ?? 0);
-      const closed = new Promise<void>((resolve) => {
-        socket.on("error", () => socket.destroy());
-        socket.once("close", () => resolve());
-      });
-      socket.resume().write(begin);
-      await closed;
-    };
-    await Promise.all([
-      letGo("POST / HTTP/1.1\r\nhost: x\r\nx-slow: "),
-      letGo(`${postHeader(100)}{`),
-    ]);
-  });
-
   test("shows a new certificate to new connections, and keeps the open ones", async () => {
     await start({ "/": () => ({}) });
     const early = await open(server?.port ?? 0);
@@ -199,22 +186,6 @@ describe("the JSON server", () => {
     expect(shown(await open(server?.port ?? 0))).toBe(1);
     early.destroy();
     late.destroy();
-  });
-
-  test("closes a connection that sends a request before the last one is answered", async () => {
-    let calls = 0;
-    await start({
-      "/": () => {
-        calls++;
-        return new Promise(() => {});
-      },
-    });
-    const socket = await open(server?.port ?? 0);
-    const closed = new Promise((resolve) => socket.once("close", resolve));
-    socket.on("error", () => {});
-    socket.resume().write(`${postHeader(2)}{}`.repeat(100));
-    await closed;
-    expect(calls).toBeLessThanOrEqual(1);
   });
 
   test("keeps to the TLS version that is asked for", async () => {

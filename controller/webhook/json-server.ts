@@ -1,14 +1,14 @@
 /**
  * The HTTPS server of the admission webhooks: JSON in a POST, JSON in the response. Clients aren't
- * authenticated, so every size, duration, and count is limited.
+ * authenticated, so the bodies are limited here, and all else in `lib/server/connections.ts`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { createServer } from "node:https";
 import type { Socket } from "node:net";
-import type { SecureContextOptions } from "node:tls";
+import { finished } from "node:stream";
 import { messageOf } from "../../lib/error-message.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
-import { limitConnections } from "../../lib/server/http-server.ts";
+import { Connections, type HttpResponse, HttpService, text } from "../../lib/server/connections.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 
 /**
@@ -23,8 +23,8 @@ export const MAX_BODY_BYTES = 4 * 1024 * 1024;
 export const MAX_VALUES = 200_000;
 /** Maximum total size of the bodies that are being read or answered (bytes). */
 export const MAX_BODIES_BYTES = 16 * 1024 * 1024;
-/** Time to send a whole request (milliseconds). */
-const REQUEST_MS = 10_000;
+/** A parsed body counts with at least this size for each of its values (bytes). */
+const VALUE_BYTES = Math.floor(MAX_BODIES_BYTES / MAX_VALUES);
 /**
  * The API server closes an idle connection after 90 s. Waiting longer avoids closing it while a
  * request is on its way.
@@ -48,8 +48,7 @@ export type JsonRoute = (body: unknown) => object | Promise<object>;
 export interface JsonServerOptions {
   readonly certificate: IssuedCertificate;
   readonly tls?: Omit<TlsSettings, "key">;
-  /** REQUEST_MS unless a test says otherwise. */
-  readonly requestMs?: number;
+  readonly clock: Clock;
   /** By path. An HttpRefusal is answered with its own code, any other error with 500. */
   readonly routes: ReadonlyMap<string, JsonRoute>;
   /** Called for an error that isn't an HttpRefusal. */
@@ -73,42 +72,37 @@ export interface JsonServer {
  * @throws Error when the certificate can't be used
  */
 export function createJsonServer(options: JsonServerOptions): JsonServer {
-  const { certificate, tls, requestMs = REQUEST_MS } = options;
-  const contextOf = ({
-    certificatePem,
-    privateKeyPem,
-  }: IssuedCertificate): SecureContextOptions => ({
-    cert: certificatePem,
-    key: privateKeyPem,
-    ...(tls === undefined
-      ? {}
-      : { minVersion: tls.minVersion, ciphers: tls.ciphers, ecdhCurve: tls.ecdhCurve }),
-  });
-  const times = {
-    handshakeTimeout: REQUEST_MS,
-    requestTimeout: requestMs,
-    headersTimeout: requestMs,
-    connectionsCheckingInterval: 1_000,
-    keepAliveTimeout: KEEP_ALIVE_MS,
-  };
+  const { certificate, tls, clock } = options;
   const responder = new Responder(options);
-  const server = createServer(
-    { ...contextOf(certificate), ...times },
-    (request, response) => void responder.respond(request, response),
-  );
-  limitConnections(server);
-  // Node.js enforces the timeouts of requests only after this event.
-  server.emit("listening");
+  const connections = new Connections();
+  const service = new HttpService({
+    answer: (request, response) => responder.answer(request, response),
+    idleMs: KEEP_ALIVE_MS,
+    clock,
+    tls: {
+      cert: certificate.certificatePem,
+      key: certificate.privateKeyPem,
+      ...(tls && { minVersion: tls.minVersion, ciphers: tls.ciphers, ecdhCurve: tls.ecdhCurve }),
+    },
+  });
   return {
-    accept: (socket) => server.emit("connection", socket),
-    setCertificate: (next) => server.setSecureContext(contextOf(next)),
+    accept(socket) {
+      connections.add(socket);
+      service.accept(socket);
+    },
+    setCertificate: (next) => service.setCertificate(next.certificatePem, next.privateKeyPem),
   };
 }
 
+/**
+ * Says how many bytes a request takes now.
+ *
+ * @throws HttpRefusal if all requests together take too many
+ */
+type Reserve = (bytes: number) => void;
+
 class Responder {
   readonly #options: JsonServerOptions;
-  /** Connections with a request that has no answer yet. */
-  readonly #busy = new WeakSet<Socket>();
   /** Bytes of all bodies in memory. */
   #bytes = 0;
 
@@ -116,75 +110,71 @@ class Responder {
     this.#options = options;
   }
 
-  async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
     const { socket } = request;
-    // Reject HTTP pipelining, which Node.js allows and the API server never uses.
-    if (this.#busy.has(socket)) {
-      socket.destroy();
-      return;
-    }
-    this.#busy.add(socket);
-    const path = (request.url ?? "").split("?", 1)[0] ?? "";
-    let code = 200;
-    let type = "application/json";
-    let text: string;
+    const [path = ""] = (request.url ?? "").split("?", 1);
+    let reserved = 0;
+    const reserve: Reserve = (bytes) => {
+      this.#bytes += bytes - reserved;
+      reserved = bytes;
+      if (this.#bytes > MAX_BODIES_BYTES) throw new HttpRefusal(503, "too many requests at once");
+    };
     try {
-      text = await this.#answer(path, request);
+      const route = this.#routeOf(path, request);
+      const result = await route(parse(await readBody(request, reserve), reserve));
+      return { code: 200, type: "application/json", body: JSON.stringify(result) };
     } catch (error) {
-      // The client has gone, perhaps in the middle of its body.
-      if (socket.destroyed) return;
-      code = error instanceof HttpRefusal ? error.code : 500;
-      type = "text/plain; charset=utf-8";
-      text = `${messageOf(error)}\n`;
-      if (!(error instanceof HttpRefusal)) this.#options.onError?.(path, error);
+      if (error instanceof HttpRefusal) return text(error.code, `${error.message}\n`);
+      // A client can go away in the middle of its body.
+      if (!socket.destroyed) this.#options.onError?.(path, error);
+      return text(500, `${messageOf(error)}\n`);
+    } finally {
+      // The response can be as large as the request, and its client may not read it.
+      finished(response, () => (this.#bytes -= reserved));
     }
-    this.#busy.delete(socket);
-    // The rest of a body that was refused isn't worth reading.
-    if (!request.readableEnded) response.setHeader("connection", "close");
-    response.writeHead(code, {
-      "content-type": type,
-      "content-length": Buffer.byteLength(text),
-      "x-content-type-options": "nosniff",
-    });
-    response.end(text);
-    request.resume();
   }
 
-  /** @throws HttpRefusal, or what the route throws */
-  async #answer(path: string, request: IncomingMessage): Promise<string> {
+  /** @throws HttpRefusal */
+  #routeOf(path: string, request: IncomingMessage): JsonRoute {
     const route = this.#options.routes.get(path);
     if (route === undefined) throw new HttpRefusal(404, "not found");
     if (request.method !== "POST") throw new HttpRefusal(405, "only POST");
     if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
       throw new HttpRefusal(415, "content-type must be application/json");
     }
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    try {
-      for await (const chunk of request as AsyncIterable<Buffer>) {
-        chunks.push(chunk);
-        bytes += chunk.length;
-        this.#bytes += chunk.length;
-        if (bytes > MAX_BODY_BYTES) {
-          throw new HttpRefusal(413, `the body is longer than ${MAX_BODY_BYTES} bytes`);
-        }
-        if (this.#bytes > MAX_BODIES_BYTES) throw new HttpRefusal(503, "too many requests at once");
-      }
-      return JSON.stringify(await route(parse(Buffer.concat(chunks))));
-    } finally {
-      this.#bytes -= bytes;
-    }
+    return route;
   }
 }
 
+/** @throws HttpRefusal, or Error if the client goes away */
+async function readBody(request: IncomingMessage, reserve: Reserve): Promise<Buffer> {
+  // One buffer that doubles, because a list of tiny chunks takes far more memory than their bytes.
+  let body = Buffer.alloc(0);
+  let bytes = 0;
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    const end = bytes + chunk.length;
+    if (end > MAX_BODY_BYTES) {
+      throw new HttpRefusal(413, `the body is longer than ${MAX_BODY_BYTES} bytes`);
+    }
+    if (end > body.length) {
+      const size = 2 ** Math.ceil(Math.log2(end));
+      reserve(size);
+      body = Buffer.concat([body], size);
+    }
+    bytes += chunk.copy(body, bytes);
+  }
+  return body.subarray(0, bytes);
+}
+
 /** @throws HttpRefusal */
-function parse(body: Buffer): unknown {
+function parse(body: Buffer, reserve: Reserve): unknown {
   let values = 1;
   // Each value but the first follows one of these: , [ {
   for (const byte of body) if (byte === 0x2c || byte === 0x5b || byte === 0x7b) values++;
   if (values > MAX_VALUES) {
     throw new HttpRefusal(413, `the body has more than ${MAX_VALUES} values`);
   }
+  reserve(Math.max(body.length, values * VALUE_BYTES));
   try {
     return JSON.parse(body.toString("utf8"));
   } catch (error) {

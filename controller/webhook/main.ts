@@ -3,6 +3,7 @@
  * separate process, such requests can't delay the renewal of the Lease or fill the controller's
  * memory. `webhook-port.ts` starts and stops it, and passes it the connections.
  */
+import "../../lib/runtime/garbage-collector.ts";
 import type { Socket } from "node:net";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
@@ -54,6 +55,7 @@ function createServer({ namespace, tls, logLevel, certificate }: WebhookSettings
   return createJsonServer({
     certificate,
     tls,
+    clock,
     routes: webhookRoutes({ client, namespace }),
     onError: (path, error) =>
       log.warn("webhookFailed", { msg: "A webhook request failed", path, error }),

@@ -4,7 +4,7 @@
  * docs/contributing/decisions/0014-webhook-process.md.
  */
 import { type ChildProcess, fork } from "node:child_process";
-import { createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { Corrections } from "../../lib/kube/backoff.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger, LogLevel } from "../../lib/runtime/log.ts";
@@ -68,11 +68,11 @@ type State =
 
 export class WebhookPort {
   readonly #options: WebhookPortOptions;
-  readonly #server: HttpServer;
   /** Connections that the process doesn't have yet, the oldest first. `listen` limits them. */
   readonly #waiting = new Set<Socket>();
   readonly #hasStarted = Promise.withResolvers<void>();
   readonly #restarts: Corrections;
+  #server: HttpServer | undefined;
   #settings: WebhookSettings;
   #state: State = { kind: "stopped" };
   #startsQuickly = true;
@@ -80,9 +80,8 @@ export class WebhookPort {
   /** Stops an idle process, or restarts one that has failed. */
   #timer: Timer | undefined;
 
-  private constructor(options: WebhookPortOptions, server: HttpServer) {
+  private constructor(options: WebhookPortOptions) {
     this.#options = options;
-    this.#server = server;
     this.#restarts = new Corrections(options.clock, RESTART_MS);
     this.#settings = options.settings;
   }
@@ -94,19 +93,16 @@ export class WebhookPort {
    */
   static async open(options: WebhookPortOptions): Promise<WebhookPort> {
     const { host, port } = options;
-    const server = createServer({ pauseOnConnect: true, noDelay: true });
-    const self = new WebhookPort(
-      options,
-      await listen({ purpose: "webhooks", host, port, server }),
-    );
-    server.on("connection", (socket) => self.#accept(socket));
+    const self = new WebhookPort(options);
+    const service = { accept: (socket: Socket) => self.#accept(socket) };
+    self.#server = await listen({ purpose: "webhooks", host, port, service });
     self.#start();
     await self.#hasStarted.promise;
     return self;
   }
 
   get port(): number {
-    return this.#server.port;
+    return this.#server?.port ?? this.#options.port;
   }
 
   /** New connections see this certificate; open ones continue. */
@@ -124,7 +120,7 @@ export class WebhookPort {
   close(): void {
     this.#stop();
     // The port closes at once. Node.js never reports that if it has passed on a connection.
-    void this.#server.close();
+    void this.#server?.close();
   }
 
   get #child(): ChildProcess | undefined {

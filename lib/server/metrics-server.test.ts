@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect, type TLSSocket } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { PATIENCE_MS } from "../../test/patience.ts";
 import { FakeKubeClient } from "../kube/fake/client-fake.ts";
@@ -230,22 +230,6 @@ test("handshakes fail until the directory has a certificate", async () => {
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-});
-
-test("closes the connection of a client that sends its request slowly", async () => {
-  const limits = { headersTimeout: 100, requestTimeout: 100, connectionsCheckingInterval: 20 };
-  const server = await start(guard(), { limits });
-  const letGo = (begin: string): Promise<void> =>
-    new Promise((resolve) => {
-      const socket = connect({ host, port: server.port, rejectUnauthorized: false }, () =>
-        socket.write(begin),
-      );
-      socket
-        .on("error", () => socket.destroy())
-        .on("close", () => resolve())
-        .resume();
-    });
-  await Promise.all([letGo(""), letGo("GET /metrics HTTP/1.1\r\nhost: x\r\nx-slow: ")]);
 });
 
 test("TLS 1.2 is rejected by default, and otherwise uses the configured suites", async () => {

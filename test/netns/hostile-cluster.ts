@@ -141,7 +141,7 @@ async function startController(): Promise<Child> {
   const controller = new Child({
     name: "controller",
     program: process.execPath,
-    args: [CONTROLLER, "--health-probe-port=0", "--pod-name=controller"],
+    args: [CONTROLLER, "--pod-name=controller"],
     logFile,
   });
   const hasLogged = (event: string): boolean =>

@@ -4,10 +4,9 @@
  * credentials.
  */
 import { Agent, request } from "node:https";
-import { createConnection } from "node:net";
-import { connect } from "node:tls";
 import { pause } from "../../lab/poll.ts";
 import { PATIENCE_MS } from "../patience.ts";
+import { attack, HOSTILE_CLIENTS } from "../ports/hostile-clients.ts";
 
 /** The namespace of the hostile user. */
 export const HOSTILE = "hostile";
@@ -29,7 +28,11 @@ export interface Attack {
 }
 
 const WEBHOOKS = 9443;
-const METRICS = 9120;
+const PORTS = [
+  { port: WEBHOOKS, tls: true, route: "POST /validate-metallb-io-v1beta1-l2advertisement" },
+  { port: 9120, tls: true, route: "GET /metrics" },
+  { port: 17472, tls: false, route: "GET /healthz" },
+].map((port) => ({ ...port, host: "127.0.0.1" }));
 /** Number of concurrent requests. */
 const LOOPS = 16;
 const agent = new Agent({ keepAlive: true, maxSockets: LOOPS, rejectUnauthorized: false });
@@ -41,20 +44,21 @@ const agent = new Agent({ keepAlive: true, maxSockets: LOOPS, rejectUnauthorized
 function send(
   url: string,
   options: {
-    readonly method?: string;
     readonly token?: string;
     readonly body?: string | Uint8Array;
   } = {},
 ): Promise<number> {
-  const { method = "POST", token, body = "" } = options;
+  const { token, body = "" } = options;
   const headers = {
     "content-type": "application/json",
     "content-length": Buffer.byteLength(body),
     ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
   };
   return new Promise((resolve) => {
-    const call = request(url, { method, agent, headers, timeout: PATIENCE_MS }, (response) =>
-      response.resume().once("close", () => resolve(response.statusCode ?? 0)),
+    const call = request(
+      url,
+      { method: "POST", agent, headers, timeout: PATIENCE_MS },
+      (response) => response.resume().once("close", () => resolve(response.statusCode ?? 0)),
     );
     call
       .once("timeout", () => call.destroy())
@@ -121,18 +125,6 @@ function collidingName(number: number): string {
     .map((pair, index) => pair.split("/")[(number >> index) & 1])
     .join("")}`;
 }
-
-const review = JSON.stringify({
-  apiVersion: "admission.k8s.io/v1",
-  kind: "AdmissionReview",
-  request: {
-    uid: "x",
-    operation: "CREATE",
-    namespace: "metallb-system",
-    name: "a",
-    object: { metadata: { name: "a" }, spec: {} },
-  },
-});
 
 /** A body of `size` bytes with as many values as fit. */
 function hugeReview(size: number): string {
@@ -213,58 +205,13 @@ export const ATTACKS: readonly Attack[] = [
         }),
       ),
   },
-  { name: "small reviews on one connection, without waiting for answers", run: pipelined },
-  { name: "slow requests", run: slow },
-  // The controller itself accepts them.
-  { name: "a flood of connections", run: (target) => repeat(target, 20_000, connectAndReset) },
   {
-    name: "random tokens on /metrics",
-    run: (target) =>
-      repeat(target, 20_000, (number) =>
-        send(`https://127.0.0.1:${METRICS}/metrics`, { method: "GET", token: `random-${number}` }),
-      ),
+    // `test/ports/` measures what each of them costs.
+    name: "each hostile client for a second, on all ports",
+    async run() {
+      for (const client of HOSTILE_CLIENTS) {
+        await Promise.all(PORTS.map((port) => attack(client, port, pause(1_000))));
+      }
+    },
   },
 ];
-
-function connectAndReset(): Promise<unknown> {
-  const socket = createConnection(WEBHOOKS, "127.0.0.1", () => socket.resetAndDestroy());
-  return new Promise((resolve) => socket.on("error", () => {}).once("close", resolve));
-}
-
-/** 3,000 requests a second. */
-async function pipelined({ attackMs }: Target): Promise<void> {
-  const one =
-    "POST /validate-metallb-io-v1beta1-l2advertisement HTTP/1.1\r\nhost: x\r\n" +
-    `content-type: application/json\r\ncontent-length: ${review.length}\r\n\r\n${review}`;
-  const end = performance.now() + attackMs;
-  while (performance.now() < end) {
-    const socket = connect({ host: "127.0.0.1", port: WEBHOOKS, rejectUnauthorized: false });
-    socket.on("error", () => {}).resume();
-    while (!socket.destroyed && performance.now() < end) {
-      if (socket.writableLength < 1_000_000) socket.write(one.repeat(60));
-      await pause(20);
-    }
-    socket.destroy();
-    await pause(20);
-  }
-}
-
-/** 600 connections to each port that send a byte now and then. */
-async function slow({ attackMs }: Target): Promise<void> {
-  const head =
-    "POST /convert HTTP/1.1\r\nhost: x\r\n" +
-    "content-type: application/json\r\ncontent-length: 1000000\r\n\r\n";
-  const sockets = Array.from({ length: 1_200 }, (_, index) =>
-    connect({
-      host: "127.0.0.1",
-      port: index % 2 === 0 ? WEBHOOKS : METRICS,
-      rejectUnauthorized: false,
-    }).on("error", () => {}),
-  );
-  const end = performance.now() + attackMs;
-  for (let position = 0; performance.now() < end; position++) {
-    for (const socket of sockets) if (!socket.destroyed) socket.write(head[position] ?? " ");
-    await pause(100);
-  }
-  for (const socket of sockets) socket.destroy();
-}

@@ -1,0 +1,225 @@
+/**
+ * What a client can cost. Anybody can connect to Herald's ports, and most of them share a thread
+ * with the program's real work. So all of them get their connections, and their HTTP, from here:
+ *
+ * - A port has at most MAX_CONNECTIONS connections, and works on as many requests.
+ * - In one turn of the event loop, a port parses at most SLICES_PER_TURN slices of its input.
+ * - A connection carries one request at a time, and MAX_REQUESTS in all.
+ * - Whenever the server waits for a client, there is a deadline.
+ */
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { createServer as createTlsServer, type SecureContextOptions } from "node:tls";
+import { type Clock, systemClock, type Timer } from "../runtime/clock.ts";
+import { StepQueue } from "../runtime/step-queue.ts";
+
+/** Maximum number of open connections of one port. */
+export const MAX_CONNECTIONS = 64;
+/** Maximum number of requests on one connection. Unread responses take the kernel's memory. */
+export const MAX_REQUESTS = 100;
+/** This many bytes hold at most about 50 requests, TLS records, or other things that take time. */
+export const SLICE_BYTES = 1024;
+/** Node.js accepts only one connection in each turn, so long turns would also keep probes out. */
+export const SLICES_PER_TURN = 4;
+/** Time for each of these: the handshake, a request's headers, its body, and the response (ms). */
+export const CLIENT_TIMEOUT_MS = 5_000;
+
+export interface HttpResponse {
+  readonly code: number;
+  readonly type: string;
+  readonly body: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A response in plain text. */
+export function text(code: number, body: string): HttpResponse {
+  return { code, type: "text/plain; charset=utf-8", body };
+}
+
+/** The open connections of a port. */
+export class Connections {
+  /** With their clients' addresses, the oldest first. */
+  readonly #open = new Map<Socket, string | undefined>();
+
+  /**
+   * If there are too many, closes the oldest one of the client that has the most. Refusing the new
+   * one would let idle connections block the kubelet's probe or the API server's call.
+   */
+  add(socket: Socket): void {
+    this.#open.set(socket, socket.remoteAddress);
+    socket.once("close", () => this.#open.delete(socket));
+    if (this.#open.size <= MAX_CONNECTIONS) return;
+    const byClient = Map.groupBy(this.#open.keys(), (each) => this.#open.get(each));
+    const [oldest = socket] = [...byClient.values()].reduce((most, each) =>
+      each.length > most.length ? each : most,
+    );
+    this.#open.delete(oldest);
+    oldest.destroy();
+  }
+
+  close(): void {
+    for (const socket of this.#open.keys()) socket.destroy();
+  }
+}
+
+export interface HttpServiceOptions {
+  /** Must not reject. `response` only tells when the answer has been sent. */
+  readonly answer: (request: IncomingMessage, response: ServerResponse) => Promise<HttpResponse>;
+  /** Plain HTTP when absent. Handshakes fail until there is a certificate. */
+  readonly tls?: SecureContextOptions;
+  /** How long a connection may be idle after a response (ms). CLIENT_TIMEOUT_MS by default. */
+  readonly idleMs?: number;
+  readonly clock?: Clock;
+}
+
+/** Serves HTTP or HTTPS on the connections that it's given. */
+export class HttpService {
+  readonly #options: HttpServiceOptions;
+  /** Node.js's servers never listen, but take any stream as a connection. */
+  readonly #http = createServer({ keepAliveTimeout: 0 });
+  readonly #tls: ReturnType<typeof createTlsServer> | undefined;
+  readonly #clients = new WeakMap<Duplex, Client>();
+  readonly #slices = new StepQueue(SLICES_PER_TURN);
+  /** Requests that `answer` works on. Their clients may have left. */
+  #working = 0;
+
+  /** @throws Error when `tls` can't be used */
+  constructor(options: HttpServiceOptions) {
+    this.#options = options;
+    // Node.js would answer a request with an unknown `Expect` header itself, without these limits.
+    for (const event of ["request", "checkExpectation"]) {
+      this.#http.on(event, (request, response) => void this.#respond(request, response));
+    }
+    if (options.tls === undefined) return;
+    this.#tls = createTlsServer({
+      ...options.tls,
+      ALPNProtocols: ["http/1.1"],
+      handshakeTimeout: CLIENT_TIMEOUT_MS,
+    })
+      .on("secureConnection", (socket) => this.#serve(inSlices(socket, this.#slices)))
+      .on("tlsClientError", (_error, socket) => socket.destroy());
+  }
+
+  /** Serves a TCP connection from which nothing has been read. `Connections` must have it too. */
+  accept(socket: Socket): void {
+    if (this.#tls === undefined) this.#serve(inSlices(socket, this.#slices));
+    else this.#tls.emit("connection", inSlices(socket, this.#slices));
+  }
+
+  /**
+   * New connections see this certificate; open ones continue.
+   *
+   * @throws Error when it isn't a certificate
+   */
+  setCertificate(cert: string, key: string): void {
+    this.#tls?.setSecureContext({ ...this.#options.tls, cert, key });
+  }
+
+  #serve(stream: Duplex): void {
+    this.#clients.set(stream, new Client(stream, this.#options.clock ?? systemClock));
+    this.#http.emit("connection", stream);
+  }
+
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const client = this.#clients.get(request.socket);
+    if (client?.begin(request) !== true) return;
+    const { code, type, body, headers } = await this.#answer(request, response);
+    client.end();
+    response.once("finish", () => client.idle(this.#options.idleMs ?? CLIENT_TIMEOUT_MS));
+    // The rest of a body that nobody wanted isn't worth reading.
+    const isLast = !request.complete || client.requests === MAX_REQUESTS;
+    response.writeHead(code, {
+      ...headers,
+      ...(isLast ? { connection: "close" } : {}),
+      "content-type": type,
+      "content-length": Buffer.byteLength(body),
+      "x-content-type-options": "nosniff",
+    });
+    response.end(request.method === "HEAD" ? undefined : body);
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
+    if (this.#working >= MAX_CONNECTIONS) return text(503, "too many requests at once\n");
+    this.#working++;
+    return this.#options.answer(request, response).finally(() => this.#working--);
+  }
+}
+
+/** The requests and the deadline of one connection. */
+class Client {
+  readonly #stream: Duplex;
+  readonly #clock: Clock;
+  /** The request that has no answer yet. */
+  #request: IncomingMessage | undefined;
+  #deadline: Timer | undefined;
+  requests = 0;
+
+  constructor(stream: Duplex, clock: Clock) {
+    this.#stream = stream;
+    this.#clock = clock;
+    stream.once("close", () => this.#deadline?.cancel());
+    this.#wait(CLIENT_TIMEOUT_MS);
+  }
+
+  /** False if the client didn't wait for the last answer. That closes the connection. */
+  begin(request: IncomingMessage): boolean {
+    if (this.#request !== undefined || this.requests === MAX_REQUESTS) this.#stream.destroy();
+    if (this.#stream.destroyed) return false;
+    this.#request = request;
+    this.requests++;
+    this.#wait(CLIENT_TIMEOUT_MS);
+    return true;
+  }
+
+  /** The answer is ready. */
+  end(): void {
+    this.#request = undefined;
+    this.#wait(CLIENT_TIMEOUT_MS);
+  }
+
+  /** The answer is sent. The next request may have begun already. */
+  idle(ms: number): void {
+    if (this.#request === undefined) this.#wait(ms);
+  }
+
+  #wait(ms: number): void {
+    this.#deadline?.cancel();
+    if (this.#stream.destroyed) return;
+    this.#deadline = this.#clock.after(ms, () => {
+      // Once a request is complete, it's the client that waits.
+      if (this.#request?.complete !== true) this.#stream.destroy();
+    });
+  }
+}
+
+/**
+ * The same connection, which yields a slice whenever it has its turn. Given a socket, Node.js
+ * parses megabytes at once, and doesn't stop when the socket is destroyed.
+ */
+function inSlices(socket: Duplex, queue: StepQueue): Duplex {
+  let isWanted = false;
+  const pass = (): void => {
+    if (!isWanted) return;
+    const slice: Buffer | null = socket.read(SLICE_BYTES) ?? socket.read();
+    if (slice === null && !socket.readableEnded) return;
+    isWanted = false;
+    queue.add(() => sliced.destroyed || sliced.push(slice));
+  };
+  const sliced = new Duplex({
+    readableHighWaterMark: SLICE_BYTES,
+    read() {
+      isWanted = true;
+      pass();
+    },
+    write: (chunk, _encoding, done) => socket.write(chunk, done),
+    // Otherwise the client could go on sending after the last response.
+    final: (done) => socket.end(() => done(void socket.destroy())),
+    destroy: (_error, done) => done(void socket.destroy()),
+  });
+  // A client may end its side before the last slice has been read.
+  socket.allowHalfOpen = true;
+  socket.on("readable", pass).on("end", pass);
+  socket.on("error", () => sliced.destroy()).on("close", () => sliced.destroy());
+  return sliced;
+}
