@@ -8,7 +8,7 @@ const SATURATED: Turns = [6_000, 0, 10];
 
 test.each<[string, Turns[], number]>([
   ["on an idle speaker", [[1_000, 299, 1]], 1],
-  ["on one that is busy 4% of the time", [[1_000, 240, 10]], 1],
+  ["on one that is slow, but mostly idle", [[1_000, 240, 60]], 1],
   ["after a burst of half a second", [[50, 0, 10]], 1],
   ["after a pause of a minute", [[1, 0, 60_000]], 1],
   ["on one that is always busy", [SATURATED], MAX_SLOWDOWN],
@@ -20,7 +20,7 @@ test.each<[string, Turns[], number]>([
   for (const [count, idleMs, busyMs] of history) {
     for (let turn = 0; turn < count; turn++) {
       now += idleMs + busyMs;
-      clock.endTurn(busyMs, now);
+      clock.endTurn({ idleMs, busyMs }, now);
     }
   }
   const deadline = clock.read(now) + 100;

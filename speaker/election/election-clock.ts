@@ -7,19 +7,27 @@
  * clock, an overloaded speaker sends less, and gives the others more time to answer.
  *
  * The load is the time that the election's timeouts take. Reading packets doesn't count, or else
- * any host could delay a failover with a flood.
+ * any host could delay a failover with a flood. Idle time counts against the load: a speaker that
+ * is slow but keeps up, as beside a busy pod, would only fail over later.
  */
 
 import type { Instant } from "../state-machine/machine.ts";
 import { MAX_SLOWDOWN } from "./timing.ts";
 
-/** The share of its time that a speaker can spend on timeouts without being overloaded. */
+/** The share of its time that even a speaker without idle time can spend on timeouts. */
 const SUSTAINABLE_LOAD = 0.05;
+/** Each idle millisecond makes up for this much work. With more, storms take longer to end. */
+const IDLE_CREDIT = 0.25;
 /** This much work above that share slows nothing down. A failover of many VIPs fits into it. */
 const BURST_MS = 500;
 /** Beyond the burst, this much work adds 1 to the slowdown. */
 const STEP_MS = 25;
 const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
+
+interface Turn {
+  readonly idleMs: number;
+  readonly busyMs: number;
+}
 
 /** In all methods, `now` is the real time. */
 export class ElectionClock {
@@ -45,14 +53,18 @@ export class ElectionClock {
     return (deadline - this.read(now)) * this.#slowdown;
   }
 
-  /** Ends a turn of the packet thread, in which the election's timeout has taken `busyMs`. */
-  endTurn(busyMs: number, now: Instant): void {
+  /**
+   * Ends a turn of the packet thread, which has waited `idleMs` for work, and in which the
+   * election's timeout has taken `busyMs`.
+   */
+  endTurn({ idleMs, busyMs }: Turn, now: Instant): void {
     const passedMs = now - this.#real;
     this.#lostMs += passedMs - passedMs / this.#slowdown;
     this.#own = this.read(now);
     this.#real = now;
 
-    const leftMs = Math.max(0, this.#excessMs - (passedMs - busyMs) * SUSTAINABLE_LOAD);
+    const sparedMs = (passedMs - busyMs) * SUSTAINABLE_LOAD + idleMs * IDLE_CREDIT;
+    const leftMs = Math.max(0, this.#excessMs - sparedMs);
     if (leftMs === 0) this.#lostMs = 0;
     // A single pause of the process isn't overload, however long it was.
     const addedMs = Math.min(busyMs, BURST_MS) * (1 - SUSTAINABLE_LOAD);

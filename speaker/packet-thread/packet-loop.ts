@@ -64,7 +64,8 @@ export class PacketLoop {
   #mayHaveMessages = true;
   /** When to free memory. Undefined if the table hasn't changed since memory was last freed. */
   #trimAt: Instant | undefined;
-  /** When the wait of this turn ends at the latest. */
+  /** When the wait of this turn began, and when it ends at the latest. */
+  #waitsSince: Instant = 0;
   #wakeAt: Instant = 0;
   /** How long the last turn worked. */
   #lastTurnMs = 0;
@@ -136,6 +137,7 @@ export class PacketLoop {
   beginWait(): number {
     const now = this.#system.clock.now();
     const waitMs = this.#waitMs(now);
+    this.#waitsSince = now;
     this.#wakeAt = now + waitMs;
     return waitMs;
   }
@@ -171,7 +173,9 @@ export class PacketLoop {
   #endTurn(begin: Instant, now: Instant): void {
     const wasReported = this.#electionClock.lostMs >= REPORT_OVERLOAD_MS;
     this.#lastTurnMs = now - begin;
-    this.#electionClock.endTurn(this.#timeoutMs, now);
+    // A thread that wakes up late has waited for the CPU, and not for work.
+    const idleMs = Math.min(begin, this.#wakeAt) - this.#waitsSince;
+    this.#electionClock.endTurn({ idleMs, busyMs: this.#timeoutMs }, now);
     this.#timeoutMs = 0;
     if (wasReported || this.#electionClock.lostMs < REPORT_OVERLOAD_MS) return;
     const msg =

@@ -51,6 +51,20 @@ function overloaded(name: string, slowdown: number, peersLagMs: number): Scenari
   };
 }
 
+const busyNeighbor: Scenario = {
+  name: "speakers that are slow, but keep up, fail over within 2.5 s",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 30, machine, checkers: [] });
+    for (const node of stage.cluster.nodes) node.slowdown = 160;
+    const begin = stage.cluster.now;
+    stage.run(40_000);
+    stage.expectNoMoves(begin);
+    faults.powerOffForGood(stage.cluster, 2);
+    stage.untilLed(2_500);
+  },
+};
+
 const alwaysBehind: Scenario = {
   name: "a leader that can't keep up with its messages still answers ARP",
   run(seed, machine) {
@@ -119,6 +133,7 @@ export const slowScenarios: readonly Scenario[] = [
   starved,
   overloaded("overloaded speakers settle", 180, 0),
   overloaded("overloaded speakers that don't know of each other settle", 100, 600_000),
+  busyNeighbor,
   alwaysBehind,
   slowFirst,
   stallingSurvivor,
