@@ -15,6 +15,9 @@ export interface GatewayRoute {
   readonly interfaceName: string;
 }
 
+/** The inputs of the election that the main thread sends unchanged. */
+type PassedKind = "peers" | "synced" | "kubeProxy" | "notReady" | "metalLbNodes" | "stop";
+
 /** The outputs of the election that the main thread receives unchanged. */
 type ForwardedKind =
   | "blocked"
@@ -26,7 +29,7 @@ type ForwardedKind =
   | "unreadable"
   | "nodeDown"
   | "member"
-  | "memberInterfaces";
+  | "memberInfo";
 
 export type ToPacketThread =
   /** A change of the table. */
@@ -39,7 +42,7 @@ export type ToPacketThread =
    * Data for the election. Each message replaces the previous one of its kind. After `stop`, the
    * thread answers `stopped` and ends.
    */
-  | Extract<ElectionInput, { kind: "peers" | "synced" | "notReady" | "metalLbNodes" | "stop" }>
+  | Extract<ElectionInput, { kind: PassedKind }>
   /** The default gateways of this node, best first. Their answers show that the network works. */
   | { readonly kind: "gateways"; readonly gateways: readonly GatewayRoute[] }
   /** For the forwarding probe. */

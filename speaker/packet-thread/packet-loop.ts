@@ -254,6 +254,7 @@ export class PacketLoop {
         return;
       case "peers":
       case "synced":
+      case "kubeProxy":
       case "notReady":
       case "metalLbNodes":
         this.#elect([message]);
@@ -347,7 +348,7 @@ export class PacketLoop {
         return [];
       case "inUse":
       case "member":
-      case "memberInterfaces":
+      case "memberInfo":
       case "blocked":
       case "settled":
       case "unreachable":

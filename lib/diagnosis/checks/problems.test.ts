@@ -156,6 +156,11 @@ describe("problems", () => {
       ["warning NodeNotReady Node/node3"],
     ],
     [
+      "a node that sends backup routes",
+      { speakerStatuses: [{ metadata: { name: "node2" }, status: { backupRoutes: "NotReady" } }] },
+      ["warning BackupRoutes Node/node2"],
+    ],
+    [
       "a broken BGP session",
       { bgpSessions: [session("node1", "Idle", "The router refused the connection.")] },
       ["error BgpSessionDown Router/10.0.0.254"],

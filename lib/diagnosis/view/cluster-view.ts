@@ -27,7 +27,7 @@ import {
 } from "../../status/parse-statuses.ts";
 import { ClusterInfo, type ClusterParts, localSharersOf } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
-import { isDown, isVouchedFor, mayBeProxied } from "../cluster/restarts.ts";
+import { isDown, isVouchedFor, keepsVips, mayBeProxied } from "../cluster/restarts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { sentRoutes } from "../reachability/bgp.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
@@ -154,13 +154,13 @@ function leaderStatusesOf(
   nodes: Pick<ClusterParts, "speakers" | "notReady">,
 ): ReadonlyMap<string, LeaderStatus> {
   const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
+  const missedBy = missedByReports(speakerStatuses, nodes.speakers.ready);
   const counts = ({ node, service }: LeaderStatus): boolean => {
-    if (nodes.speakers.ready.has(node)) return true;
+    if (keepsVips(node, nodes, missedBy)) return true;
     if (!mayBeProxied(node, nodes)) return false;
     const object = servicesByKey.get(service);
     return object === undefined || isVouchedFor(object, pods);
   };
-  const missedBy = missedByReports(speakerStatuses, nodes.speakers.ready);
   const statuses = l2Statuses.map(leaderStatus).filter(counts);
   const byService = Map.groupBy(statuses, ({ service }) => service);
   const leaders = [...byService.values()].flatMap((each) => leaderAmong(each, missedBy) ?? []);

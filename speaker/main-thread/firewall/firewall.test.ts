@@ -5,6 +5,7 @@ import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
+import { infoOf } from "../../election/context-fake.ts";
 import { serviceStatus } from "../status/writers/status-objects.ts";
 import { Firewall, RESUME_MS } from "./firewall.ts";
 import { FakeNftables } from "./nftables-fake.ts";
@@ -79,7 +80,8 @@ class FirewallFixture {
       { ...flags, name: "eth0", addresses: [`${ADDRESSES.a}/24`] },
       { ...flags, name: "eth1", addresses },
     ];
-    return this.onThreadMessage({ kind: "memberInterfaces", node: "a", macs: [], interfaces });
+    const info = { ...infoOf("a"), interfaces };
+    return this.onThreadMessage({ kind: "memberInfo", node: "a", info });
   }
 
   async onThreadMessage(message: FromPacketThread): Promise<void> {

@@ -133,8 +133,8 @@ export class Firewall {
         this.#interfaces = message.interfaces;
         this.#own = describeInterfaces(message.interfaces).interfaces;
         break;
-      case "memberInterfaces":
-        this.#published.set(message.node, message.interfaces);
+      case "memberInfo":
+        this.#published.set(message.node, message.info.interfaces);
         break;
       case "settled":
         if (this.#state !== "stopped") this.#settle();

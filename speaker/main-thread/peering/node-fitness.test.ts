@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { CachedNode } from "../../../lib/kube/strip.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { NodeFitness } from "./node-fitness.ts";
@@ -8,44 +9,56 @@ interface History {
   /** When the Node turns NotReady, Ready again, and so on. */
   readonly own?: readonly number[];
   readonly other?: readonly number[];
+  /** When its rules go stale, are current again, and so on. By default, this node's are stale. */
+  readonly ownStale?: readonly number[];
+  readonly otherStale?: readonly number[];
   readonly bootedAt?: number;
   readonly kubeProxyAt?: number;
 }
 
 /** When the node becomes unfit, fit again, and so on. A third Node advertises nothing. */
 async function changesIn(history: History): Promise<number[]> {
-  const { own = [], other = [], bootedAt = -3600, kubeProxyAt = 0 } = history;
+  const { own = [], other = [], ownStale = [0], otherStale = [] } = history;
+  const { bootedAt = -3600, kubeProxyAt = 0 } = history;
   const clock = new FakeClock();
   const start = clock.now();
   const seconds = (): number => (clock.now() - start) / 1000;
+  const isOn = (times: readonly number[]): boolean =>
+    times.filter((time) => time <= seconds()).length % 2 === 1;
+  const nodeOf = (name: string, times: readonly number[]): CachedNode => {
+    const conditions = [{ type: "Ready", status: isOn(times) ? "Unknown" : "True" }];
+    return { metadata: { name }, status: { conditions } };
+  };
   const changes: number[] = [];
   const fitness = new NodeFitness({
     node: "own",
     clock,
     log: silentLogger,
+    nodes: {
+      get: () => nodeOf("own", own),
+      list: () => [nodeOf("own", own), nodeOf("other", other), nodeOf("third", [])],
+    },
     forwarding: { hasKubeProxy: () => seconds() >= kubeProxyAt },
     uptimeMs: -bootedAt * 1000,
     advertises: (node) => node !== "third",
+    hasStaleRules: (node) => isOn(node === "own" ? ownStale : otherStale),
     onChange: () => changes.push(seconds()),
   });
-  for (let second = 0; second < 120; second++) {
-    for (const [name, times] of Object.entries({ own, other, third: [] })) {
-      const isReady = times.filter((time) => time <= second).length % 2 === 0;
-      const conditions = [{ type: "Ready", status: isReady ? "True" : "Unknown" }];
-      const object = { metadata: { name }, status: { conditions } };
-      fitness.nodeChanged({ kind: "updated", object });
-    }
-    if (second === 0) fitness.start();
+  fitness.start();
+  for (let second = 1; second < 120; second++) {
     await clock.advance(1000);
-    expect(fitness.isUnfit).toBe(changes.length % 2 === 1);
+    if (own.includes(second)) fitness.nodeChanged(nodeOf("own", own));
+    expect(fitness.reason !== undefined).toBe(changes.length % 2 === 1);
   }
   return changes;
 }
 
 test.each<[string, History, number[]]>([
-  ["from 15 s after it's NotReady, until it's Ready", { own: [10, 60] }, [25, 60]],
-  ["at once if its speaker restarts while it's NotReady", { own: [-60] }, [0]],
-  ["only while another Node is Ready", { own: [10], other: [40, 60] }, [25, 40.5, 75]],
+  ["from 15 s after it's NotReady, until it has been Ready as long", { own: [10, 60] }, [25, 75]],
+  ["from 15 s after its rules go stale", { own: [10], ownStale: [40, 80] }, [55, 95]],
+  ["from 15 s after another Node is Ready", { own: [10], other: [0, 40] }, [55]],
+  ["without a break if it's Ready for a moment", { own: [10, 40, 41] }, [25]],
+  ["without a break if the others fail too", { own: [10], other: [40], otherStale: [40] }, [25]],
   ["after a boot, until kube-proxy has rules", { bootedAt: -60, kubeProxyAt: 10 }, [0, 10]],
   ["for 30 s after a boot without kube-proxy", { bootedAt: -60, kubeProxyAt: Infinity }, [0, 30]],
 ])("a node sends backup routes %s", async (_, history, changes) => {
@@ -53,6 +66,9 @@ test.each<[string, History, number[]]>([
 });
 
 test.each<[string, History]>([
+  ["it's NotReady, and its rules are current", { own: [10, 90], ownStale: [] }],
+  ["its rules are stale, and it's Ready", {}],
+  ["all lose the API server", { own: [10], ownStale: [30, 70], otherStale: [32, 60] }],
   ["its Node flaps", { own: [10, 24, 26, 40, 42, 56] }],
   ["all Nodes are NotReady, and it's the first and the last", { own: [10, 90], other: [20, 80] }],
   ["kube-proxy is faster in a boot", { bootedAt: -60 }],

@@ -1,8 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { KubeError } from "../../../lib/kube/client.ts";
-import { bgpPeers } from "../../../lib/kube/objects.ts";
-import { READY_WITHIN_MS } from "../peering/bgp-announcer.ts";
-import { addService, Cluster, namespace } from "./cluster-fake.ts";
+import { addService, Cluster } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
 beforeEach(() => {
@@ -29,17 +27,4 @@ test("announces Services with the CRDs of MetalLB 0.13, which lack ServiceL2Stat
   await cluster.start("node1", "node2", "node3");
   await clock.advance(20_000);
   expect(cluster.leaders("172.20.255.200")).toHaveLength(1);
-});
-
-test("with these CRDs, it waits for its BGP sessions before it is ready", async () => {
-  const { api, clock, router, speakers } = cluster;
-  api.put(bgpPeers, {
-    metadata: { name: "router", namespace },
-    spec: { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" },
-  });
-  await cluster.start("node1");
-  await clock.advance(READY_WITHIN_MS);
-  expect(router.connections).toHaveLength(1);
-  for (const { events } of router.connections.splice(0)) events.onEnd("connection reset");
-  expect(speakers.get("node1")?.readiness()).toMatch(/BGP session/);
 });

@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { bgpPeers, nodes } from "../../../lib/kube/objects.ts";
+import { KubeError } from "../../../lib/kube/client.ts";
+import { bgpPeers, nodes, speakerStatuses } from "../../../lib/kube/objects.ts";
+import { speakerStatusOf } from "../../../lib/status/speaker-status.ts";
 import { PEER_SPEC, sessionStates, startBgpCluster, stopCluster } from "./bgp-cluster-fake.ts";
 import { type Cluster, namespace } from "./cluster-fake.ts";
 
@@ -43,15 +45,50 @@ test("a clash of router IDs advises routerID, and not another source address", a
   expect(sessionStates(cluster)).toMatchObject([advice, advice]);
 });
 
-test("a NotReady node steps back only when a Ready one has a peer", async () => {
+test("a NotReady node steps back without kube-proxy, if a Ready one has a peer", async () => {
   const labels = { rack: "a" };
   const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
-  const verdicts = (): unknown[] =>
-    cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
+  const reportedLater = async (): Promise<unknown[]> => {
+    await cluster.clock.advance(20_000);
+    const statuses = cluster.api.peekAll(speakerStatuses).map(speakerStatusOf);
+    return statuses.flatMap(({ backupRoutes }) => backupRoutes ?? []);
+  };
   cluster.api.put(nodes, { metadata: { name: "node1", labels }, status });
+  expect(await reportedLater()).toEqual([]);
+
   await edit({ nodeSelectors: [{ matchLabels: labels }] });
-  await cluster.clock.advance(10_000);
-  expect(verdicts()).toEqual([]);
+  cluster.withoutKubeProxy.add("node1");
+  expect(await reportedLater()).toEqual([]);
+  expect(cluster.threads.get("node1")?.told).toContainEqual({ kind: "kubeProxy", isLost: true });
+
   await edit({});
-  expect(verdicts()).toMatchObject([{ fields: { reason: "NotReady" } }]);
+  expect(await reportedLater()).toEqual(["NotReady"]);
+
+  cluster.withoutKubeProxy.clear();
+  await cluster.clock.advance(20_000);
+  const verdicts = cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
+  expect(verdicts.map(({ fields }) => fields?.["reason"])).toEqual(["NotReady", "Fit"]);
+});
+
+test("a NotReady node that never had kube-proxy keeps its routes", async () => {
+  const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
+  cluster.withoutKubeProxy.add("node3");
+  cluster.api.put(nodes, { metadata: { name: "node3" }, status });
+  await cluster.start("node3");
+  await cluster.clock.advance(30_000);
+  expect(cluster.logged.filter(({ event }) => event === "bgpBackupRoutes")).toEqual([]);
+});
+
+test("BGP doesn't wait for the list of speakers, and the election waits for a minute", async () => {
+  const error = new KubeError({ code: 403, reason: "Forbidden", message: "forbidden" });
+  cluster.api.failNext({ verb: "list", plural: "pods", error, times: Infinity });
+  cluster.membership = true;
+  await cluster.start("node3");
+  expect(sessionStates(cluster)).toContainEqual(
+    expect.objectContaining({ node: "node3", bgpStatus: "Established", prefixesSent: 1 }),
+  );
+  await cluster.clock.advance(55_000);
+  expect(cluster.threads.get("node3")?.tables).toHaveLength(0);
+  await cluster.clock.advance(3_000);
+  expect(cluster.threads.get("node3")?.tables).toHaveLength(1);
 });

@@ -52,6 +52,7 @@ async function reconciledAfter(
   reconciler.nodeChanged({ kind: "added", object: { metadata: { name: "node1" } } });
   reconciler.endpointsChanged({ kind: "added", object: sliceWith(pods) });
   reconciler.start();
+  reconciler.startSending();
   reconciled.length = 0;
   change(reconciler);
   await clock.advance(1_000);

@@ -29,7 +29,7 @@ export class Order implements Checker {
   }
 }
 
-/** A recent change of readiness counts in favor of the leader. */
+/** Readiness counts against a leader only if its rules are stale, and the change isn't recent. */
 function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId): boolean {
   const { api, now } = world;
   const isRecent = (id: NodeId): boolean => {
@@ -41,7 +41,10 @@ function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId
     comesBefore(
       row,
       { id: node, isReady: api.isReady(node) && !isRecent(node) },
-      { id: leader, isReady: api.isReady(leader) || isRecent(leader) },
+      {
+        id: leader,
+        isReady: api.isReady(leader) || isRecent(leader) || !api.hasStaleRules(leader),
+      },
       world.failback === "rank",
     )
   );
@@ -63,7 +66,7 @@ export function mayPreempt(world: World, address: string, node: NodeId, leader: 
     api.readinessChanges(id).some((at) => now - at < HANDOVER_MS);
   // Most VIPs of a run are in their first minute, so a Node that is Ready again gets them by rank.
   const byRank = world.failback === "rank" || hasChanged(node);
-  const counts = byRank || hasChanged(leader);
+  const counts = api.hasStaleRules(leader) && (byRank || hasChanged(leader));
   return (
     row !== undefined &&
     comesBefore(

@@ -68,6 +68,7 @@ const preferredFlaps: Scenario = {
   run(seed, machine) {
     const { stage, leader } = oneVip(seed, machine);
     stage.prefer(leader);
+    stage.stopKubeProxy(leader);
     const begin = stage.cluster.now;
     flapReadiness(stage, leader, 180);
     assert.ok(stage.movesSince(begin).length <= 3);
@@ -167,6 +168,7 @@ const justReady: Scenario = {
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 3, machine });
     stage.cluster.fault("rows", "two Nodes are NotReady");
+    stage.stopKubeProxy(1, 2);
     stage.setNotReady(1, 2);
     stage.run(20_000);
     stage.cluster.node(2).hasDataPlane = false;
@@ -191,11 +193,12 @@ const syncedSuccessor: Scenario = {
 };
 
 const notReady: Scenario = {
-  name: "a leader hands over 15 s after it's NotReady, with or without the API server",
+  name: "a leader hands over 15 s after it's NotReady without kube-proxy or the API server",
   run(seed, machine) {
     for (const hasApi of [true, false]) {
       const { stage, leader } = oneVip(seed, machine);
-      if (!hasApi) stage.cluster.api.goAway(leader, stage.cluster.now);
+      if (hasApi) stage.stopKubeProxy(leader);
+      else stage.cluster.api.goAway(leader, stage.cluster.now);
       stage.cluster.fault("rows", "kube-proxy fails");
       stage.cluster.node(leader).hasDataPlane = false;
       stage.setNotReady(leader);
@@ -203,6 +206,35 @@ const notReady: Scenario = {
     }
   },
 };
+
+const forwardsWhileNotReady: Scenario = {
+  name: "a NotReady leader that still forwards keeps its VIPs, also while its speaker restarts",
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    const begin = stage.cluster.now;
+    stage.setNotReady(leader);
+    stage.run(70_000);
+    faults.restart(stage.cluster, leader, 1_500, "update");
+    stage.run(20_000);
+    stage.expectNoMoves(begin);
+  },
+};
+
+const briefEvidence = (["alone", "with all others, and is the last to return"] as const).map(
+  (how): Scenario => ({
+    name: `a NotReady leader keeps its VIPs if it loses the API server for a while, ${how}`,
+    run(seed, machine) {
+      const { stage, leader, second, third } = oneVip(seed, machine);
+      const begin = stage.cluster.now;
+      stage.setNotReady(leader);
+      stage.run(20_000);
+      if (how !== "alone") faults.loseApi(stage.cluster, [second, third], 30_000, "away");
+      faults.loseApi(stage.cluster, [leader], how === "alone" ? 10_000 : 40_000, "away");
+      stage.run(60_000);
+      stage.expectNoMoves(begin);
+    },
+  }),
+);
 
 const unwillingSuccessor: Scenario = {
   name: "a NotReady leader whose first successor doesn't take the VIP tries the next one",
@@ -213,6 +245,7 @@ const unwillingSuccessor: Scenario = {
     faults.delayApi(stage.cluster, second, { lagMs: 60_000, ms: 100 });
     const all = stage.everyone();
     stage.setCandidates(all.map((each, id) => ({ ...each, score: Number(id === second) })));
+    stage.stopKubeProxy(leader);
     stage.setNotReady(leader);
     stage.run(READINESS_DELAY_MS + 7_000);
     assert.equal(stage.aLeader(), third);
@@ -224,6 +257,7 @@ const restartWhileNotReady: Scenario = {
   run(seed, machine) {
     const { stage, leader } = oneVip(seed, machine);
     const begin = stage.cluster.now;
+    stage.stopKubeProxy(leader);
     stage.setNotReady(leader);
     faults.restart(stage.cluster, leader, 1_500, "update");
     stage.run(8_000);
@@ -237,6 +271,7 @@ const overruledDuringRestart: Scenario = {
   name: "a speaker that was overruled while it restarted doesn't announce its former VIP",
   run(seed, machine) {
     const { stage, leader } = oneVip(seed, machine);
+    stage.stopKubeProxy(leader);
     stage.setNotReady(leader);
     stage.run(READINESS_DELAY_MS - 500);
     const begin = stage.cluster.now;
@@ -250,6 +285,7 @@ const notReadyWhileOtherFlaps: Scenario = {
   name: "a NotReady leader hands over in time although the readiness of another Node flaps",
   run(seed, machine) {
     const { stage, leader, second, third } = oneVip(seed, machine);
+    stage.stopKubeProxy(leader);
     flapReadiness(stage, third, 20, leader);
     assert.equal(stage.aLeader(), second);
   },
@@ -262,6 +298,7 @@ const onlyFlappingSuccessor: Scenario = {
     const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
     const leader = stage.aLeader();
     stage.cluster.fault("order", "preferences or readiness change");
+    stage.stopKubeProxy(leader);
     flapReadiness(stage, 1 - leader, 140, leader);
     assert.notEqual(stage.aLeader(), leader);
   },
@@ -272,6 +309,7 @@ const controlPlaneReturns: Scenario = {
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 3, machine });
     const begin = stage.cluster.now;
+    stage.stopKubeProxy(0, 1, 2);
     stage.setNotReady(0, 1, 2);
     stage.run(20_000);
     for (const left of [[1, 2], [2], []]) {
@@ -422,6 +460,8 @@ export const orderScenarios: readonly Scenario[] = [
   justReady,
   syncedSuccessor,
   notReady,
+  forwardsWhileNotReady,
+  ...briefEvidence,
   unwillingSuccessor,
   restartWhileNotReady,
   overruledDuringRestart,
