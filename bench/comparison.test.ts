@@ -13,6 +13,8 @@ test.each<[Partial<Figure>, Partial<Figure>, string]>([
   const table = comparisonTable([
     { ...common, metric: "MetalLB", ...metalLb },
     { ...common, metric: "Herald", ...herald },
+    { ...common, metric: "MetalLB, cuts", value: 40 },
+    { ...common, metric: "Herald, cuts", value: 20 },
   ]);
-  expect(table.split("\n").at(-1)).toBe(`| Fault | ${cells} | 1 |`);
+  expect(table.split("\n").at(-1)).toBe(`| Fault | ${cells} | 20 | 40 | 1 |`);
 });

@@ -1,19 +1,25 @@
-/** A table that shows the outages of Herald and MetalLB side by side. */
+/** A table that shows the outages and the cuts of Herald and MetalLB side by side. */
 import type { Figure } from "./figure.ts";
 
 /** Outages that differ by less than two rounds of the client count as equal. */
 const RESOLUTION_SECONDS = 0.45;
 
-/** One row per case, in Markdown. The `metric` of each figure is the load balancer's name. */
+/**
+ * One row per case, in Markdown. The `metric` of an outage is the load balancer's name, and that of
+ * its cuts is `NAME, cuts`.
+ */
 export function comparisonTable(figures: readonly Figure[]): string {
-  const rows = [...Map.groupBy(figures, (figure) => figure.case)].map(([title, pair]) => {
-    const herald = pair.find(({ metric }) => metric === "Herald");
-    const metalLb = pair.find(({ metric }) => metric === "MetalLB");
+  const rows = [...Map.groupBy(figures, (figure) => figure.case)].map(([title, ofCase]) => {
+    const find = (name: string): Figure | undefined => ofCase.find(({ metric }) => metric === name);
+    const [herald, metalLb] = [find("Herald"), find("MetalLB")];
     const verdict = herald && metalLb ? shorterOutage(herald, metalLb) : "";
-    return `| ${[title, cell(herald), cell(metalLb), verdict, herald?.samples].join(" | ")} |`;
+    const cuts = [find("Herald, cuts")?.value, find("MetalLB, cuts")?.value];
+    const cells = [title, cell(herald), cell(metalLb), verdict, ...cuts, herald?.samples];
+    return `| ${cells.join(" | ")} |`;
   });
-  const header = "| Situation | Herald | MetalLB | Shorter outage | Runs |\n|---|---|---|---|---|";
-  return [header, ...rows].join("\n");
+  const header =
+    "| Situation | Herald | MetalLB | Shorter outage | Herald's cuts | MetalLB's cuts | Runs |";
+  return [header, "|---|---|---|---|---|---|---|", ...rows].join("\n");
 }
 
 function cell(figure: Figure | undefined): string {

@@ -1,11 +1,12 @@
 /**
  * Runs the situations of test/lab/situations/ against Herald and against MetalLB: for how long
- * isn't the client served? Both labs run at the same time, so both have the same load.
+ * isn't the client served, and how many of its open connections are cut? Both labs run at the same
+ * time, so both have the same load.
  *
  * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
- * each situation, and reports the median. `--only=bgp` selects all situations with BGP, and
- * `--only=bgp-nodes` those in which a node or a speaker fails. To record the results, pass the same
- * options to `node bench/main.ts situations`.
+ * each situation, and reports the median outage and the most cuts. `--only=bgp` selects all
+ * situations with BGP, and `--only=bgp-nodes` those in which a node or a speaker fails. To record
+ * the results, pass the same options to `node bench/main.ts situations`.
  */
 import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/scene/testbed.ts";
@@ -37,7 +38,7 @@ function situationsNamed(name: string): readonly Situation[] {
 }
 
 async function measureAll(loadBalancer: LoadBalancer): Promise<void> {
-  const name = `bench-${loadBalancer.name.toLowerCase()}`;
+  const name = `bench${process.pid % 1000}-${loadBalancer.name.toLowerCase()}`;
   const testbed = await Testbed.up({ name, nodes: NODES, loadBalancer });
   let failed = false;
   for (const situation of selected) {
@@ -56,7 +57,11 @@ async function measureAll(loadBalancer: LoadBalancer): Promise<void> {
 async function measure(testbed: Testbed, situation: Situation): Promise<void> {
   const outcomes: Outcome[] = [];
   while (outcomes.length < wantedRuns(1)) {
-    outcomes.push(await runSituation(testbed, situation, { budgetMs: BUDGET_MS }));
+    const outcome = await runSituation(testbed, situation, { budgetMs: BUDGET_MS });
+    if (outcome.wronglyCut !== undefined && testbed.loadBalancer === HERALD) {
+      console.error(`${situation.name} cut more than it may: ${outcome.wronglyCut}`);
+    }
+    outcomes.push(outcome);
   }
   outcomes.sort((a, b) => a.outageMs - b.outageMs);
   const median = outcomes[Math.floor(outcomes.length / 2)];
@@ -71,6 +76,16 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
     ...(median.unmet === undefined ? {} : { note: median.unmet }),
   } as const;
   printFigure({ ...figure, metric: name, value: secondsOf(median.outageMs) });
+  const cuts = Math.max(...outcomes.map((outcome) => outcome.cuts));
+  const { bench, samples } = figure;
+  printFigure({
+    bench,
+    case: figure.case,
+    metric: `${name}, cuts`,
+    value: cuts,
+    unit: "",
+    samples,
+  });
   // With ECMP, only some connections fail, so the failures can last longer than their sum.
   if (BGP_NODE_SITUATIONS.includes(situation)) {
     const value = secondsOf(median.lastFailureMs);

@@ -379,17 +379,18 @@ export class Lab {
     return this.cluster.powerOff(node);
   }
 
-  /** See `Cluster.killAll`. */
+  stopKubelet(node: string): Promise<void> {
+    return this.cluster.stopKubelet(node);
+  }
+
   killAll(node: string): Promise<void> {
     return this.cluster.killAll(node);
   }
 
-  /** See `Cluster.stopAgent`. */
   stopAgent(node: string): Promise<void> {
     return this.cluster.stopAgent(node);
   }
 
-  /** See `Cluster.stopKubeProxy`. */
   stopKubeProxy(node: string): Promise<void> {
     return this.cluster.stopKubeProxy(node);
   }

@@ -9,9 +9,9 @@
 import assert from "node:assert/strict";
 import { leadingController } from "../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../lab/eventually.ts";
+import { Traffic } from "../../lab/observers/traffic.ts";
 import { BUDGET, expectMembers } from "../../test/kind/clients.ts";
 import { activeControllerManager, moveEtcdLeader } from "../../test/kind/cluster/control-plane.ts";
-import { HttpClient } from "../../test/kind/http-client.ts";
 import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
 import { installMetalLb } from "../../test/peers/metallb/installation.ts";
@@ -111,10 +111,11 @@ async function measure(
     await lab.untilWhole();
     const victim = await prepare();
     await forgetConnections(lab, INGRESS_VIP);
-    const client = await HttpClient.start(lab, { addresses: [INGRESS_VIP] });
+    const load = { addresses: [INGRESS_VIP], perSecond: 25, quietMs: QUIET_MS };
+    const client = await Traffic.served(lab, load);
     const offAt = Date.now();
     await lab.powerOff(victim);
-    await client.untilSteady(QUIET_MS);
+    await client.untilServed();
     const { failed, lastFailureAt, longestGapMs } = await client.stop();
     samples.add({ last: lastFailureAt - offAt, gap: longestGapMs, failed: failed.length });
     if (process.argv.includes("--logs")) await printLogs(victim, offAt);

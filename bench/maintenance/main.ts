@@ -5,11 +5,10 @@
  * `--only=draining,herald,metallb` selects the load balancers, and `--work=updates,reboots` the
  * work. `--daemonset` runs Traefik as a DaemonSet instead of a Deployment with two replicas.
  */
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../lab/eventually.ts";
 import { CLIENT } from "../../lab/lab.ts";
-import { ClientProgram } from "../../lab/observers/client-program.ts";
+import { Traffic } from "../../lab/observers/traffic.ts";
 import { docker } from "../../test/kind/cluster/docker.ts";
 import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
@@ -18,13 +17,10 @@ import { installMetalLb } from "../../test/peers/metallb/installation.ts";
 import { enterDocker } from "../enter-docker.ts";
 import { printFigure } from "../figure.ts";
 import { listOption } from "../options.ts";
-import type { Outcome } from "./clients-program.ts";
 
 /** After SIGTERM, pods continue to serve for this time, which is longer than any connection. */
 const GRACE_SECONDS = 15;
 const REBOOT_AFTER_MS = 10_000;
-/** Until as many long connections are open as at any later time. */
-const WARM_UP_MS = 8000;
 
 interface Variant {
   readonly title: string;
@@ -88,32 +84,29 @@ function chosen<T>(all: Readonly<Record<string, T>>, option: string): T[] {
   return Object.entries(all).flatMap(([name, each]) => (names.includes(name) ? [each] : []));
 }
 
-function note(text: string): void {
-  console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
+function note(text: string, at = Date.now()): void {
+  console.log(`${new Date(at).toISOString().slice(11, 19)} ${text}`);
 }
 
 async function measure(name: string, goal: string, work: () => Promise<void>): Promise<void> {
   const firstMac = await lab.nodeMac(await lab.answerer(INGRESS_VIP));
   const capture = await lab.capture(CLIENT, `arp and broadcast and src host ${INGRESS_VIP}`);
-  const program = join(import.meta.dirname, "clients-program.ts");
-  const clients = await ClientProgram.start<Outcome>(lab, program, [INGRESS_VIP]);
-  let noted = 0;
-  const progress = setInterval(() => {
-    const failures = clients.lines.slice(noted).flatMap(({ error }) => error ?? []);
-    noted = clients.lines.length;
-    if (failures.length > 0) note(`${failures.length} failed: ${[...new Set(failures)].join()}`);
-  }, 1000).unref();
-  await sleep(WARM_UP_MS);
+  const load = { addresses: [INGRESS_VIP], timeoutMs: 5000 };
+  const [short, long] = await Promise.all([
+    Traffic.start(lab, { ...load, perSecond: 10 }),
+    // It returns when its first connection ends. From then on, the same number is always open.
+    Traffic.start(lab, { ...load, perSecond: 2.5, requests: 17, pauseMs: 500 }),
+  ]);
   await work();
-  const outcomes = await clients.stop();
-  clearInterval(progress);
+  await Promise.all([short.stop(), long.stop()]);
 
   const figure = { bench: "maintenance", case: name };
-  for (const kind of ["short", "long"]) {
-    const all = outcomes.filter((outcome) => outcome.kind === kind);
-    const value = all.filter(({ error }) => error !== undefined).length;
+  for (const [kind, traffic] of Object.entries({ short, long })) {
+    const { opened, failed } = traffic.results();
+    for (const { sentAt, error } of failed) note(`a ${kind} connection failed: ${error}`, sentAt);
     const metric = `${kind} connections that fail`;
-    printFigure({ ...figure, metric, value, unit: "connections", samples: all.length, goal });
+    const value = failed.length;
+    printFigure({ ...figure, metric, value, unit: "connections", samples: opened.length, goal });
   }
   // Each new leader sends gratuitous ARP.
   const macs = [firstMac, ...(await capture.stop()).flatMap((line) => line.split(" ")[1] ?? [])];

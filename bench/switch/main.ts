@@ -81,13 +81,13 @@ async function measure(
     ["behind the router", regular],
     ["new client", newcomer],
   ] as const) {
-    const { longestGapMs, failed, requests } = client;
-    const percent = (100 * failed.length) / requests.length;
+    const { longestGapMs, failed, opened } = client;
+    const percent = (100 * failed.length) / opened.length;
     console.error(`${name}, ${who}: ${client.toString()}`);
     print(`${who}: longest gap`, longestGapMs, { unit: "ms", goal: "<= 1000 ms" });
     print(`${who}: failed new connections`, percent, { unit: "%", goal: "<= 0.1 %" });
   }
   const count = { unit: "", goal: "to compare" };
-  print(`dropped of ${VIPS * OPEN_CONNECTIONS} open connections`, regular.dropped.length, count);
+  print(`dropped of ${VIPS * OPEN_CONNECTIONS} open connections`, regular.cuts.length, count);
   print(`moved of ${VIPS} VIPs`, moved.length, count);
 }

@@ -259,10 +259,15 @@ export class Cluster {
     await this.processes.stop(`kube-proxy-${node}`, 0);
   }
 
-  /** Stops a node's kubelet and kube-proxy, as `systemctl stop k3s-agent` does. Pods continue. */
-  async stopAgent(node: string): Promise<void> {
+  /** The node's kubelet reports nothing until `restore`. Pods and kube-proxy continue. */
+  async stopKubelet(node: string): Promise<void> {
     this.#expectNode(node);
     await this.#order({ kind: "reach", node, on: false });
+  }
+
+  /** Stops a node's kubelet and kube-proxy, as `systemctl stop k3s-agent` does. Pods continue. */
+  async stopAgent(node: string): Promise<void> {
+    await this.stopKubelet(node);
     await this.stopKubeProxy(node);
   }
 

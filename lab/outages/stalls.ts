@@ -61,18 +61,25 @@ export class Heartbeats {
    * is only printed. Otherwise, it's thrown.
    *
    * @param except nodes whose speakers the test itself silenced.
+   * @param limitMs a higher limit, if the test itself restarts speakers.
    */
-  async hold(assertion: () => void | Promise<void>, except: readonly string[] = []): Promise<void> {
+  async hold(
+    assertion: () => void | Promise<void>,
+    except: readonly string[] = [],
+    limitMs = TOLERATED_SILENCE_MS,
+  ): Promise<void> {
     try {
       await assertion();
     } catch (error) {
       await this.#untilSeen(Date.now());
-      const silences = (await this.silences()).filter(({ node }) => !except.includes(node));
+      const silences = (await this.silences()).filter(
+        ({ node, ms }) => ms > limitMs && !except.includes(node),
+      );
       const message = error instanceof Error ? error.message : String(error);
       if (silences.length === 0) {
         throw new Error(
           `${message} (and no speaker${except.length > 0 ? ` but ${except.join(", ")}` : ""} ` +
-            `was silent for more than ${TOLERATED_SILENCE_MS} ms)`,
+            `was silent for more than ${limitMs} ms)`,
           { cause: error },
         );
       }

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeEach, onTestFailed, onTestFinished, test } from "vitest";
 import { eventually } from "../../lab/eventually.ts";
+import { Traffic } from "../../lab/observers/traffic.ts";
 import { Heartbeats } from "../../lab/outages/stalls.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { BUDGET, expectMembers } from "./clients.ts";
 import { activeControllerManager } from "./cluster/control-plane.ts";
 import { API_SERVER_VIP } from "./cluster/create.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
-import { HttpClient } from "./http-client.ts";
 import { INGRESS_VIP, installIngress } from "./ingress.ts";
 
 describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
@@ -45,7 +45,7 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
         { ...BUDGET, what: `${service} to move to ${victim}` },
       );
     }
-    const client = await HttpClient.start(lab, { addresses: [INGRESS_VIP] });
+    const client = await Traffic.served(lab, { addresses: [INGRESS_VIP], perSecond: 25 });
     onTestFinished(async () => void (await client.stop()));
 
     await lab.powerOff(victim);
@@ -61,7 +61,7 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
       timeoutMs: 30_000,
       what: "Herald to update an EndpointSlice in place of kube-controller-manager",
     });
-    await client.untilSteady();
+    await client.untilServed();
     console.log(`${victim} lost its power: ${client.results().toString()}`);
 
     const leaders = (): Promise<string[]> =>

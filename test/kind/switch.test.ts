@@ -110,8 +110,8 @@ describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (la
 /** Both clients could connect all the time. */
 function expectServed({ regular, newcomer }: Noticed): void {
   for (const client of [regular, newcomer]) {
-    const { failed, requests } = client;
-    assert.ok(failed.length <= LATE_CONNECTIONS * requests.length, client.toString());
+    const { failed, opened } = client;
+    assert.ok(failed.length <= LATE_CONNECTIONS * opened.length, client.toString());
   }
 }
 
@@ -119,7 +119,7 @@ function expectServed({ regular, newcomer }: Noticed): void {
 function expectUndisturbed(noticed: Noticed): void {
   expectServed(noticed);
   const { moved, regular } = noticed;
-  assert.deepEqual({ moved, dropped: regular.dropped }, { moved: [], dropped: [] });
+  assert.deepEqual({ moved, dropped: regular.cuts }, { moved: [], dropped: [] });
 }
 
 /** Returns a check that no Service had another address or none meanwhile, and no pool is new. */

@@ -4,14 +4,14 @@ import { eventually } from "../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { CLIENT } from "../../lab/lab.ts";
 import { addressesOfAll } from "../../lab/observers/observe.ts";
+import { Traffic, type TrafficResults } from "../../lab/observers/traffic.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
 import { loadMetalLb, metalLbValues } from "../peers/metallb/installation.ts";
 import { compatibleChart, Release, type Tool } from "../peers/metallb/release.ts";
 import { BUDGET } from "./clients.ts";
-import { REMOTE } from "./cluster/hosts.ts";
-import { HttpClient, type HttpResults } from "./http-client.ts";
+import { NEWCOMER, REMOTE } from "./cluster/hosts.ts";
 import { installIngress } from "./ingress.ts";
 import type { KindLab } from "./kind-lab.ts";
 
@@ -24,9 +24,9 @@ export const OPEN_CONNECTIONS = 2;
 /** What the clients noticed of a change. */
 export interface Noticed {
   /** A client behind a router, which asks for the VIPs' MAC addresses about twice a minute. */
-  readonly regular: HttpResults;
-  /** A client in the nodes' subnet, which asks for them five times a second. */
-  readonly newcomer: HttpResults;
+  readonly regular: TrafficResults;
+  /** A client in the nodes' subnet, which asks for them before each connection. */
+  readonly newcomer: TrafficResults;
   /** The VIPs that have another node afterwards. */
   readonly moved: readonly string[];
 }
@@ -93,20 +93,17 @@ export async function whileServing(
   change: () => Promise<unknown>,
 ): Promise<Noticed> {
   const before = await answerers(lab, addresses);
+  const load = { addresses, perSecond: 2 };
+  const openConnections = OPEN_CONNECTIONS * addresses.length;
   const [regular, newcomer] = await Promise.all([
-    HttpClient.start(lab, {
-      addresses,
-      host: REMOTE,
-      perSecond: 2,
-      openConnections: OPEN_CONNECTIONS,
-    }),
-    HttpClient.start(lab, { addresses, perSecond: 2, isNewcomer: true }),
+    Traffic.served(lab, { ...load, openConnections }, lab.namespace(REMOTE)),
+    Traffic.served(lab, { ...load, forgetsNeighbors: true }, lab.namespace(NEWCOMER)),
   ]);
   try {
     await change();
     await lab.waitForHerald();
     const after = await answerers(lab, addresses);
-    await Promise.all([regular.untilSteady(), newcomer.untilSteady()]);
+    await Promise.all([regular.untilServed(), newcomer.untilServed()]);
     const moved = addresses.filter((_, index) => before[index] !== after[index]);
     return { regular: regular.results(), newcomer: newcomer.results(), moved };
   } finally {

@@ -7,7 +7,7 @@ import { CLIENT } from "../../../lab/lab.ts";
 import { LabUnavailable } from "../../../lab/programs.ts";
 import { NAME, NODES, addressOf, docker, run } from "./docker.ts";
 
-/** A second client. `HttpClient` makes it forget its neighbors, as if it had just arrived. */
+/** A second client. It forgets its neighbors, as if it had just arrived. */
 export const NEWCOMER = "newcomer";
 
 /** A client in another subnet. `CLIENT` is its router, and has Linux's default settings. */

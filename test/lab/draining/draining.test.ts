@@ -18,12 +18,12 @@ import {
   untilCaptured,
   WITHIN,
 } from "../../../lab/observers/observe.ts";
+import { Traffic } from "../../../lab/observers/traffic.ts";
 import { searchPath } from "../../../lab/programs.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { drainingRules, pingRules } from "../../../speaker/main-thread/firewall/rules.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
-import { Conversations } from "./conversations.ts";
 
 const CLUSTER = ["172.20.250.1", "fd00:20::250:1"] as const;
 const LOCAL = ["172.20.250.2", "fd00:20::250:2"] as const;
@@ -100,14 +100,19 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await lab().apply(advertisement("all", { nodeSelectors: [] }));
   }
 
-  async function talk(addresses: readonly string[] = VIPS): Promise<Conversations> {
-    for (const address of addresses) {
-      const url = address.includes(":") ? `http://[${address}]/` : `http://${address}/`;
-      await until(`a connection to ${address}`, () => lab().curl(CLIENT, url));
-    }
-    const conversations = await Conversations.open(lab(), addresses);
-    onTestFinished(() => conversations.close());
-    return conversations;
+  /** A busy connection to each address, so that packets are on their way whenever a VIP moves. */
+  async function talk(addresses: readonly string[] = VIPS): Promise<Traffic> {
+    const load = { addresses, openConnections: addresses.length, pauseMs: 10 };
+    const traffic = await Traffic.served(lab(), load);
+    onTestFinished(async () => void (await traffic.stop()));
+    return traffic;
+  }
+
+  async function expectResets(traffic: Traffic, addresses: readonly string[]): Promise<void> {
+    await until("a reset of each connection", async () => {
+      const resets = traffic.results().cuts.filter(({ error }) => error === "ECONNRESET");
+      assert.deepEqual(new Set(resets.map(({ address }) => address)), new Set(addresses));
+    });
   }
 
   async function forwardedPackets(): Promise<number> {
@@ -147,8 +152,8 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await moveTo("node2");
     const onSecond = await talk();
     await moveTo("node3");
-    await onFirst.expectToContinue();
-    await onSecond.expectToContinue();
+    await onFirst.expectNoCut();
+    await onSecond.expectNoCut();
 
     const metrics = await metricsOf(lab(), { node: "node3", program: "speaker" });
     assert.match(metrics, /^herald_draining\{ip="172.20.250.1",former_leader="node2"\} 1$/m);
@@ -164,16 +169,16 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await moveTo("node2");
     const onSecond = await talk();
     await moveTo("node1");
-    await onFirst.expectToContinue();
-    await onSecond.expectToContinue();
+    await onFirst.expectNoCut();
+    await onSecond.expectNoCut();
   });
 
   test("moves the VIPs off a cordoned node, and keeps their connections", async () => {
-    const conversations = await talk();
+    const traffic = await talk();
     onTestFinished(async () => void (await lab().kubectl(["uncordon", "node1"])));
     await lab().kubectl(["cordon", "node1"]);
     await untilLeaves("node1");
-    await conversations.expectToContinue();
+    await traffic.expectNoCut();
   });
 
   test("keeps connections when a shared VIP follows the pod of a Local Service", async () => {
@@ -182,6 +187,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     const ingress = { name: "ingress", replicas: 1, annotations };
     onTestFinished(async () => {
       await lab().kubectl(["delete", "service/git", "service/ingress", "deployment/ingress"]);
+      await run(CLIENT, `ip neighbor flush to ${shared}`);
     });
     const manifests = [
       deployment({ ...ingress, nodeName: "node2" }),
@@ -190,10 +196,10 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     ];
     await lab().apply(manifests.join("---\n"));
     await until("the ingress to answer", () => lab().curl(CLIENT, `http://${shared}:443/`));
-    const conversations = await talk([shared]);
+    const traffic = await talk([shared]);
     await lab().apply(deployment({ ...ingress, nodeName: "node3" }));
     await untilAnswerFrom(lab(), shared, "node3");
-    await conversations.expectToContinue();
+    await traffic.expectNoCut();
   });
 
   test("keeps connections from a second network, with strict reverse path filtering", async () => {
@@ -221,9 +227,9 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await until("node2 to know node1 in that network", async () => {
       assert.match(await run("node2", "nft list map ip herald latest"), /: 172\.21\.0\.1\b/);
     });
-    const conversations = await talk(addresses);
+    const traffic = await talk(addresses);
     await moveTo("node2");
-    await conversations.expectToContinue();
+    await traffic.expectNoCut();
   });
 
   test("resets a connection that no node knows, without a loop", async () => {
@@ -232,21 +238,21 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     // Now the two nodes point to each other.
     await untilForwards("node1", "node2");
     await untilForwards("node2", "node1");
-    const conversations = await talk(CLUSTER);
+    const traffic = await talk(CLUSTER);
     const before = await forwardedPackets();
     // conntrack fails if an entry expires while it deletes them, as a closed one can.
     const forget = CLUSTER.map(
       (address) => `conntrack -D -p tcp --state ESTABLISHED -d ${address}`,
     );
     await run("node1", forget.join("; "));
-    await conversations.expectReset();
+    await expectResets(traffic, CLUSTER);
     // A few packets per connection, three times each. In a loop, the TTL would allow 64 times.
     const forwarded = (await forwardedPackets()) - before;
     assert.ok(forwarded >= 6 && forwarded < 60, `${forwarded} packets were forwarded`);
   });
 
   test("keeps connections while all speakers are replaced", async () => {
-    const conversations = await talk();
+    const traffic = await talk();
     await moveTo("node2");
     await moveTo("node3");
     const speakers = ["-n", "metallb-system"];
@@ -257,17 +263,17 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
       const metrics = await metricsOf(lab(), { node: "node3", program: "speaker" });
       assert.match(metrics, /^herald_draining\{.*former_leader="node2"/m);
     });
-    await conversations.expectToContinue();
+    await traffic.expectNoCut();
   });
 
   test("keeps connections when the leader's speaker stops, until its node is down", async () => {
-    const conversations = await talk(LOCAL);
+    const traffic = await talk(LOCAL);
     onTestFinished(() => lab().restore("node1"));
     await lab().stopSpeaker("node1");
     await untilLeaves("node1");
-    await conversations.expectToContinue();
+    await traffic.expectNoCut();
     await lab().powerOff("node1");
-    await conversations.expectReset();
+    await expectResets(traffic, LOCAL);
   });
 
   test("makes only the leader answer ping, also one that runs during a move", async () => {
@@ -303,11 +309,11 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   });
 
   test("repairs its rules after nft flush ruleset", async () => {
-    const conversations = await talk();
+    const traffic = await talk();
     await run("node3", "nft flush ruleset");
     await untilForwards("node3", "node1");
     await moveTo("node3");
-    await conversations.expectToContinue();
+    await traffic.expectNoCut();
   });
 });
 

@@ -15,8 +15,8 @@ import {
   leaderOf,
   untilAnswerFrom,
 } from "../../../lab/observers/observe.ts";
+import { Traffic } from "../../../lab/observers/traffic.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
-import { Conversations } from "../draining/conversations.ts";
 import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";
 import { describeWithGuest } from "./describe-with-guest.ts";
 import { GUEST, SECOND_MAC } from "./guest.ts";
@@ -105,10 +105,12 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     }
   }
 
-  async function talk(): Promise<Conversations> {
-    const conversations = await Conversations.open(lab(), [...VIPS.web, ...VIPS.local]);
-    onTestFinished(() => conversations.close());
-    return conversations;
+  async function talk(): Promise<Traffic> {
+    const addresses = [...VIPS.web, ...VIPS.local];
+    const load = { addresses, openConnections: addresses.length, pauseMs: 10 };
+    const traffic = await Traffic.served(lab(), load);
+    onTestFinished(async () => void (await traffic.stop()));
+    return traffic;
   }
 
   /** Moves web and local, and waits until the other node is ready to take them back. */
@@ -245,12 +247,12 @@ describeWithGuest("a node", LAB, (lab, guest) => {
       await moveBothTo("node2", GUEST);
       const onOther = await talk();
       await moveBothTo(GUEST, "node2");
-      await onOther.expectToContinue();
+      await onOther.expectNoCut();
       const onGuest = await talk();
       await moveBothTo("node2", GUEST);
-      await Promise.all([onOther.expectToContinue(), onGuest.expectToContinue()]);
+      await Promise.all([onOther.expectNoCut(), onGuest.expectNoCut()]);
       await moveBothTo(GUEST, "node2");
-      await Promise.all([onOther.expectToContinue(), onGuest.expectToContinue()]);
+      await Promise.all([onOther.expectNoCut(), onGuest.expectNoCut()]);
     });
 
     test("answers ping only for the VIPs that it leads", async () => {

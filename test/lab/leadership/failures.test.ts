@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { Connections } from "../../../lab/observers/connections.ts";
 import { expectAnswersMatchStatus, expectStays } from "../../../lab/observers/leaders.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import { WITHIN, eventsOf, serviceOf } from "../../../lab/observers/observe.ts";
+import { Traffic } from "../../../lab/observers/traffic.ts";
 import { keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import {
@@ -172,17 +172,14 @@ describeOnLab(
 
     test("its speaker is killed: a proxy responder answers, and connections last", async () => {
       const first = firstOf(before);
-      const connections = await Connections.open({
-        lab: lab(),
-        address: first.address,
-        tcpPort: 80,
-      });
+      const load = { addresses: [first.address], openConnections: 50 };
+      const traffic = await Traffic.served(lab(), load);
       const watch = await watchAnswers(lab(), first);
       await lab().crashSpeaker(first.node);
       await expectMembers(lab());
       await expectStays(lab(), first);
       await expectNoMove(lab(), await watch.stop(), { what: "kill -9", node: first.node });
-      assert.deepEqual(await connections.stop(), [], "closed connections");
+      assert.deepEqual((await traffic.stop()).cuts, []);
       assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), nodesOf(before));
     });
 

@@ -19,6 +19,7 @@ export const MISTAKES: readonly Situation[] = [
   {
     name: "local-behind-firewall",
     title: "A firewall on the node drops all traffic of a `Local` Service",
+    mayCut: "all",
     services: { ...ONE_SERVICE, spec: LOCAL_SERVICE },
     network: (scene) => deployLocalApp(scene, "node1"),
     async fault(scene) {
@@ -81,6 +82,7 @@ export const MISTAKES: readonly Situation[] = [
   {
     name: "new-node-address",
     title: "A node gets another IP address from DHCP",
+    mayCut: { through: ["node2"] },
     services: { ipv4Only: true },
     fault: (scene) => replaceAddress(scene, "node2", "172.20.0.52"),
     findings: ["warning NodeUnreachable node2"],

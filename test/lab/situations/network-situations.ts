@@ -24,6 +24,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "arp-suppression",
     title: "The switch suppresses ARP, and the pod of a `Local` Service moves",
+    mayCut: "all",
     services: { count: 1, ipv4Only: true, spec: LOCAL_SERVICE },
     cache: "flush",
     async network(scene) {
@@ -48,6 +49,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "proxy-arp-restart",
     title: "All speakers restart, and the router has local proxy ARP",
+    mayCut: "all",
     tolerated: ["warning AddressConflict"],
     services: { ipv4Only: true },
     cache: "flush",
@@ -60,6 +62,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "spoofing-filter",
     title: "An upgrade is stuck, and the hypervisor filters foreign MAC addresses",
+    mayCut: "busiest node",
     findings: ["warning NoSpeaker"],
     cache: "flush",
     network: filterSpoofing,
@@ -105,6 +108,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "ipvs",
     title: "A node loses power, with IPVS without `strictARP` (imitated)",
+    mayCut: "all",
     findings: ["warning NodeDown"],
     // The imitation has the VIPs on lo. Herald doesn't warn about those on kube-ipvs0.
     toleratedOfNetwork: ["warning UnexpectedARPReply", "warning NodeAddressInPool"],

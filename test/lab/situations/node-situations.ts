@@ -2,12 +2,20 @@
 import assert from "node:assert/strict";
 import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
-import { Connections } from "../../../lab/observers/connections.ts";
 import { pause, poll } from "../../../lab/poll.ts";
 import { nextHops } from "../bgp/routers.ts";
 import { expectNextHops, ROUTER } from "./bgp/routed-network.ts";
 import { cachedHosts, leadersOf, recordAnnouncements } from "./client/wire.ts";
-import { dropFrom, dropTo, powerOff, replayDatagrams, split, throttle } from "./scene/faults.ts";
+import {
+  beNotReady,
+  dropFrom,
+  dropTo,
+  powerOff,
+  replayDatagrams,
+  reportNotReady,
+  split,
+  throttle,
+} from "./scene/faults.ts";
 import { addAddresses } from "./scene/networks.ts";
 import { SETUP_MS, type SituationScene } from "./scene/scene.ts";
 import { WEB } from "./scene/testbed.ts";
@@ -19,25 +27,26 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "power-loss",
     title: "The leader loses power",
+    mayCut: "busiest node",
     findings: ["warning NodeDown"],
     fault: async (scene) => powerOff(scene, await scene.busiestNode()),
   },
   {
     name: "node-returns",
     title: "A former leader returns after a power loss, and open connections stay open",
+    mayCut: "busiest node",
     async fault(scene, client) {
       const { lab, testbed } = scene;
-      const [[address, former] = ["", ""]] = await scene.leaders();
+      const former = await scene.busiestNode();
       await powerOff(scene, former);
-      await client.untilServed(SETUP_MS);
-      const connections = await Connections.open({ lab, address, tcpPort: 80 });
-      scene.onUndo(() => connections.stop());
+      await Promise.all([client.untilServed(SETUP_MS), client.untilOpen()]);
       scene.startClock();
       await lab.restore(former);
       await testbed.untilSpeakersReady([former]);
       return async () => {
-        const closed = await connections.stop();
-        assert.ok(closed.length === 0, `${closed.length} connections closed`);
+        await client.untilOpen();
+        const { length } = client.results(scene.clockStartMs).cuts;
+        assert.ok(length === 0, `its return cut ${length} connections`);
       };
     },
     watchSeconds: 15,
@@ -45,6 +54,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "reboot",
     title: "A former leader boots, and its kube-proxy is 10 s late",
+    mayCut: "busiest node",
     async fault(scene, client) {
       const {
         lab,
@@ -70,6 +80,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "partition",
     title: "The leader is cut off from all other hosts",
+    mayCut: "busiest node",
     // The lab's kubelet doesn't use the switch, so it keeps renewing the node's Lease.
     findings: ["warning NodeUnreachable"],
     fault: async (scene) => split(scene, [await scene.busiestNode()]),
@@ -77,6 +88,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "healed-partition",
     title: "A partition heals, and then the node on the router's side loses power",
+    mayCut: "all",
     findings: ["warning NodeDown"],
     async fault(scene) {
       // The gratuitous ARPs of the first election would repair the router's cache by chance.
@@ -99,6 +111,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-nothing",
     title: "The leader sends, but receives nothing",
+    mayCut: "busiest node",
     findings: ["warning NodeUnreachable"],
     async fault(scene) {
       const leader = await scene.busiestNode();
@@ -109,6 +122,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-no-ip",
     title: "The leader receives ARP, but no IP packets",
+    mayCut: "busiest node",
     findings: ["warning NodeUnreachable"],
     async fault(scene) {
       await scene.filter([`oifname ${await scene.busiestNode()} ether type != arp drop`]);
@@ -117,6 +131,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "killall",
     title: "`k3s-killall.sh` runs on the leader",
+    mayCut: "busiest node",
     findings: ["warning SpeakersUnreachable"],
     async fault(scene) {
       const leader = await scene.busiestNode();
@@ -127,24 +142,29 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "stopped-agent",
     title: "The leader is NotReady without kubelet and kube-proxy, and the pod is replaced",
+    mayCut: "all",
     tolerated: ["warning NodeNotReady"],
     async fault(scene) {
       const { lab, testbed } = scene;
       const leader = await scene.busiestNode();
       scene.onUndo(() => lab.restore(leader));
       await lab.stopAgent(leader);
-      const patch = JSON.stringify({
-        status: { conditions: [{ type: "Ready", status: "Unknown" }] },
-      });
-      await lab.kubectl(["patch", "node", leader, "--subresource=status", "-p", patch]);
+      await reportNotReady(scene, leader);
       const oldPod = await lab.kubectl(["get", "pods", `--selector=app=${WEB}`, "-o", "name"]);
       await lab.kubectl(["delete", oldPod.trim()]);
       await testbed.deploy(WEB, BACKEND_HOST);
     },
   },
   {
+    name: "not-ready",
+    title: "The leader is NotReady for 25 s, and still forwards",
+    fault: async (scene) => beNotReady(scene, await scene.busiestNode(), 25_000),
+    watchSeconds: 3,
+  },
+  {
     name: "many-addresses",
     title: "A leader with 70 more IP addresses is excluded from load balancers",
+    mayCut: "busiest node",
     cache: "flush",
     async fault(scene) {
       const node = await scene.busiestNode();
@@ -160,6 +180,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "stalling-survivors",
     title: "The leader loses power, and the other speakers stall half of the time",
+    mayCut: "busiest node",
     findings: ["warning NodeDown"],
     async fault(scene) {
       const leader = await scene.busiestNode();
@@ -170,6 +191,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "replay",
     title: "The leader loses power, and another host replays its datagrams",
+    mayCut: "busiest node",
     findings: ["warning NodeDown"],
     async fault(scene) {
       const leader = await scene.busiestNode();
@@ -180,6 +202,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "hundred-vips",
     title: "A node with 100 VIPs loses power, and each VIP is taken once",
+    mayCut: "busiest node",
     findings: ["warning NodeDown"],
     // The busiest of three nodes has at least a third of the 300 VIPs.
     services: { count: 150 },

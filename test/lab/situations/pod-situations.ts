@@ -17,6 +17,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pod-power-loss",
     title: "A node with one of two pods loses power",
+    mayCut: "all",
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
@@ -26,6 +27,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "upgrade-then-power-loss",
     title: "After an upgrade, a node with one of two pods loses power",
+    mayCut: "all",
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
@@ -40,6 +42,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pause",
     title: "A node with one of two pods pauses for 2 s",
+    mayCut: { through: ["node1"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
     fault: (scene) => pauseNode(scene, "node1"),
@@ -48,6 +51,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pauses-in-turn",
     title: "The nodes of both pods pause for 2 s in turn",
+    mayCut: { through: ["node1", "node2"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
     async fault(scene) {
@@ -60,6 +64,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pause-then-power-loss",
     title: "The node of one pod pauses for 2 s, and then that of the other loses power",
+    mayCut: "all",
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,

@@ -95,6 +95,7 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
     name: `seed ${seed}`,
     title: steps.map(({ name, nodes }) => `${name} (${nodes.join(", ")})`).join(", "),
     services: { count: 12 },
+    mayCut: "all",
     async fault(scene, client) {
       const endFaults = scene.checkpoint();
       for (const { start, nodes, delayMs } of steps) {

@@ -13,6 +13,7 @@ const TESTED_ELSEWHERE = [
   "upgrade-then-power-loss",
   "node-returns",
   "reboot",
+  "not-ready",
   "crash",
   "clean-stop",
   "upgrade",

@@ -1,7 +1,6 @@
 /** Situations in which speakers fail or are misled, while their nodes work. */
 import assert from "node:assert/strict";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
-import { Connections } from "../../../lab/observers/connections.ts";
 import { pause } from "../../../lab/poll.ts";
 import { type CapturedAnnouncement, recordAnnouncements } from "./client/wire.ts";
 import { leadsNothing } from "./node-situations.ts";
@@ -10,36 +9,20 @@ import type { SituationScene } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";
 
 /** A speaker that is back within this time keeps its VIPs. */
-const HOLD_MS = 4000;
+const HOLD_MS = { crash: 4000, upgrade: 20_000 };
 
 export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "crash",
     title: "The leader's speaker crashes and restarts, and open connections stay open",
-    async fault(scene) {
-      const { lab, testbed } = scene;
-      // A router rehashes open connections when it loses a next hop.
-      if (scene.mode === "bgp") return lab.crashSpeaker(await scene.busiestNode());
-
-      const [[address, leader] = ["", ""]] = await scene.leaders();
-      const connections = await Connections.open({ lab, address, tcpPort: 80 });
-      scene.onUndo(() => connections.stop());
-      const crashedAt = performance.now();
-      await lab.crashSpeaker(leader);
-      await testbed.untilSpeakersReady([leader]);
-      // On a busy machine, the restart can take so long that a failover is right.
-      const wasInTime = performance.now() - crashedAt < HOLD_MS;
-      return async () => {
-        const closed = await connections.stop();
-        if (wasInTime) assert.ok(closed.length === 0, `${closed.length} connections closed`);
-      };
-    },
-    // A connection counts as closed after 10 seconds without an answer.
-    watchSeconds: 15,
+    holdMs: HOLD_MS.crash,
+    fault: async (scene) => scene.lab.crashSpeaker(await scene.busiestNode()),
+    watchSeconds: 8,
   },
   {
     name: "clean-stop",
     title: "The leader's speaker gets SIGTERM and stays away, and its VIPs move",
+    mayCut: "busiest node",
     cache: "flush",
     async fault(scene) {
       const leader = await scene.busiestNode();
@@ -51,20 +34,24 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "upgrade",
     title: "A rolling update replaces the speakers",
+    holdMs: HOLD_MS.upgrade,
     fault: replaceSpeakers,
     watchSeconds: 2,
   },
   {
     name: "stuck-upgrade",
     title: "An upgrade is stuck, because the leader's new speaker doesn't start",
+    mayCut: "busiest node",
     findings: ["warning NoSpeaker"],
     cache: "flush",
     fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
-    watchSeconds: 12,
+    // The VIPs move when the hold ends.
+    watchSeconds: 22,
   },
   {
     name: "speaker-removed",
     title: "A taint removes the leader's speaker for good, and its VIPs move",
+    mayCut: "busiest node",
     findings: ["warning NoSpeaker"],
     cache: "flush",
     async fault(scene) {
@@ -79,6 +66,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "slow-start",
     title: "All speakers restart with little CPU time, and their port opens late",
+    mayCut: "all",
     services: { count: 20 },
     cache: "flush",
     async fault(scene) {

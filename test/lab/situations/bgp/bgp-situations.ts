@@ -1,5 +1,6 @@
 /** The situations with BGP. They need a testbed with `NODES` nodes, and FRR and BIRD. */
 import assert from "node:assert/strict";
+import { beNotReady } from "../scene/faults.ts";
 import type { Situation } from "../situation.ts";
 import { SITUATIONS } from "../situations.ts";
 import { behindRouter } from "./routed-network.ts";
@@ -23,9 +24,13 @@ export const BGP_NODE_SITUATIONS: readonly Situation[] = [
   overBgp("reboot", "a node boots, and its kube-proxy is 10 s late"),
   overBgp("killall", "`k3s-killall.sh` runs on a node"),
   overBgp("stopped-agent", "a node is NotReady without kube-proxy, and the pod is replaced"),
-  overBgp("crash", "a speaker crashes and restarts"),
+  {
+    ...overBgp("not-ready", "a node is NotReady for 22 s, and still forwards"),
+    fault: (scene) => beNotReady(scene, "node1", 22_000),
+  },
+  { ...overBgp("crash", "a speaker crashes and restarts"), mayCut: "all" },
   overBgp("pause", "a node with one of two pods pauses for 2 s"),
-  overBgp("upgrade", "a rolling update replaces the speakers"),
+  { ...overBgp("upgrade", "a rolling update replaces the speakers"), mayCut: "all" },
   overBgp("stuck-upgrade", "an upgrade is stuck, because a new speaker doesn't start"),
 ];
 

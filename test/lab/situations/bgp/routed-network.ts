@@ -87,11 +87,9 @@ export function behindRouter(situation: Situation, routing: Routing): Situation 
       await routeOverBgp(scene, router(scene), peer);
       await situation.network?.(scene);
     },
-    async fault(scene, client) {
+    async untilReady(scene) {
       await untilNextHops(scene, hops ?? scene.lab.nodes.length);
       if (peer === "bfd") await untilBfdIsUp(scene);
-      scene.startClock();
-      return situation.fault?.(scene, client);
     },
   };
 }
@@ -114,6 +112,12 @@ async function routeOverBgp(scene: SituationScene, router: Router, peer: Peer): 
   const metadata = { name: "router", namespace: HERALD_NAMESPACE };
   const advertisement = { apiVersion: "metallb.io/v1beta1", kind: "BGPAdvertisement", metadata };
   await lab.apply(`${manifestOf(peer)}\n---\n${JSON.stringify(advertisement)}`);
+}
+
+/** Changes these fields in the spec of the BGPPeer. */
+export async function editPeer({ lab }: SituationScene, spec: object): Promise<void> {
+  const patch = ["--type=merge", "-p", JSON.stringify({ spec })];
+  await lab.kubectl(["patch", "bgppeer/router", "-n", HERALD_NAMESPACE, ...patch]);
 }
 
 function manifestOf(peer: Peer): string {

@@ -1,14 +1,17 @@
 /** Situations that only exist with BGP: mostly faults of the router, or of the links to it. */
+import assert from "node:assert/strict";
 import { setCable } from "../../../../lab/cluster/topology.ts";
+import { eventually } from "../../../../lab/eventually.ts";
 import { pause } from "../../../../lab/poll.ts";
 import { Bird } from "../../bgp/routers.ts";
 import { replaceSpeakers } from "../scene/faults.ts";
-import type { SituationScene } from "../scene/scene.ts";
+import { SETUP_MS, type SituationScene } from "../scene/scene.ts";
 import type { Situation } from "../situation.ts";
 import { NODES } from "../situations.ts";
 import {
   behindRouter,
   birdOf,
+  editPeer,
   expectNextHops,
   frrFor,
   frrOf,
@@ -18,7 +21,7 @@ import {
 } from "./routed-network.ts";
 
 interface RouterSituation
-  extends Pick<Situation, "name" | "title">, Partial<Pick<Routing, "peer" | "router">> {
+  extends Pick<Situation, "name" | "title" | "mayCut">, Partial<Pick<Routing, "peer" | "router">> {
   /** The Services have the traffic policy Local, and one pod on node1. */
   readonly isLocal?: true;
   /** Starts when the router has all next hops. At the end, it must have them again. */
@@ -112,6 +115,22 @@ const SITUATIONS: readonly RouterSituation[] = [
     },
   },
   {
+    name: "bgp-hold-time",
+    title: "BGP: you set `holdTime: 9s`",
+    mayCut: "a tenth",
+    async fault(scene, frr) {
+      await editPeer(scene, { holdTime: "9s" });
+      // MetalLB and Herald both reset their sessions, which is the only way to change it.
+      await eventually(
+        async () => {
+          const sessions = String(await frr.run("show bgp neighbors"));
+          assert.equal(sessions.match(/^ *Hold time is 9\b/gm)?.length, NODES);
+        },
+        { timeoutMs: SETUP_MS, intervalMs: 1000, what: "the router to have the hold time" },
+      );
+    },
+  },
+  {
     name: "bgp-upgrade-local",
     title: "BGP: a rolling update replaces the speakers, and a `Local` Service has one pod",
     isLocal: true,
@@ -122,12 +141,11 @@ const SITUATIONS: readonly RouterSituation[] = [
 export const ROUTER_SITUATIONS: readonly Situation[] = SITUATIONS.map(situationOf);
 
 function situationOf(situation: RouterSituation): Situation {
-  const { name, title, peer = "default", router = frrFor(peer), isLocal, fault } = situation;
+  const { peer = "default", router = frrFor(peer), isLocal, fault } = situation;
   const spec = isLocal ? { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } } : {};
   const hops = isLocal ? 1 : NODES;
   const plain: Situation = {
-    name,
-    title,
+    ...situation,
     services: { spec },
     async network(scene) {
       if (!isLocal) return;

@@ -16,6 +16,26 @@ export async function powerOff(scene: SituationScene, node: string): Promise<voi
   await scene.lab.powerOff(node);
 }
 
+/** The Node is NotReady for this time, as when its container runtime hangs. Nothing else fails. */
+export async function beNotReady(scene: SituationScene, node: string, ms: number): Promise<void> {
+  const { lab } = scene;
+  try {
+    await lab.stopKubelet(node);
+    await reportNotReady(scene, node);
+    await pause(ms);
+  } finally {
+    await lab.restore(node);
+  }
+  await lab.waitForNode(node, "True");
+}
+
+/** Does what Kubernetes does when a kubelet is silent. A kubelet that runs would revert it. */
+export async function reportNotReady({ lab }: SituationScene, node: string): Promise<void> {
+  const ready = { type: "Ready", status: "Unknown", lastTransitionTime: new Date().toISOString() };
+  const patch = JSON.stringify({ status: { conditions: [ready] } });
+  await lab.kubectl(["patch", "node", node, "--subresource=status", "-p", patch]);
+}
+
 /** The switch passes no frames between these hosts and all others. */
 export async function split(scene: SituationScene, side: readonly string[]): Promise<void> {
   await dropFrom(scene, side);

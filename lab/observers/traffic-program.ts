@@ -1,0 +1,122 @@
+/**
+ * Uses port 80 of some addresses, and prints an `Attempt` for each new connection, and for each
+ * request on an open one. When its standard input ends, it uses each open connection once more, so
+ * that no cut stays unnoticed.
+ *
+ * Usage: `node traffic-program.ts LOAD`, with a complete `Load` as JSON
+ */
+import { spawnSync } from "node:child_process";
+import { connect } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Attempt, Load } from "./traffic.ts";
+
+/** An open connection without an answer for this time is cut. */
+const SILENCE_MS = 10_000;
+/** After this time, the kernel would repeat its SYN, and then back off. */
+const RECONNECT_MS = 1_000;
+
+const load = JSON.parse(process.argv[2] ?? "") as Required<Load>;
+let isEnding = false;
+process.stdin.resume().on("end", () => (isEnding = true));
+
+for (let slot = 0; slot < load.openConnections; slot++) void keepOpen(slot);
+if (load.perSecond > 0) void openNewConnections();
+
+async function openNewConnections(): Promise<void> {
+  for (;;) {
+    if (isEnding) return;
+    const sentAt = Date.now();
+    if (load.forgetsNeighbors) forgetNeighbors();
+    for (const address of load.addresses) void visit(address, sentAt);
+    await sleep(1000 / load.perSecond);
+  }
+}
+
+function forgetNeighbors(): void {
+  // An entry that waits for an answer stays if the last connections can still be queued on it.
+  const overlaps = load.timeoutMs > 1000 / load.perSecond;
+  const states = overlaps ? ["reachable", "stale", "delay", "probe"] : [];
+  spawnSync("ip", ["neigh", "flush", "all", ...states.flatMap((state) => ["nud", state])]);
+}
+
+async function visit(address: string, sentAt: number): Promise<void> {
+  const connection = dial(address);
+  let error = await connection.established(load.timeoutMs);
+  for (let count = 0; count < load.requests && error === undefined; count++) {
+    if (count > 0) await sleep(load.pauseMs);
+    error = await connection.request(load.timeoutMs);
+  }
+  connection.close();
+  print({ address, sentAt, error });
+}
+
+async function keepOpen(slot: number): Promise<void> {
+  const address = load.addresses[slot % load.addresses.length] ?? "";
+  await sleep((slot / load.openConnections) * load.pauseMs);
+  for (;;) {
+    await converse(address, slot);
+    if (isEnding) return;
+    await sleep(load.pauseMs);
+  }
+}
+
+/** Uses one connection until it fails, or until the end. */
+async function converse(address: string, slot: number): Promise<void> {
+  const connection = dial(address);
+  let error = await connection.established(RECONNECT_MS);
+  for (let hasWorked = false; ; hasWorked = true) {
+    const isLast = isEnding;
+    const sentAt = Date.now();
+    error ??= await connection.request(SILENCE_MS);
+    print({ address, slot, sentAt, error, isCut: hasWorked && error !== undefined });
+    if (error !== undefined || isLast) return connection.close();
+    await sleep(load.pauseMs);
+  }
+}
+
+/** Each step has a timeout in ms, and returns why it failed, or undefined. */
+interface Connection {
+  established(timeoutMs: number): Promise<string | undefined>;
+  request(timeoutMs: number): Promise<string | undefined>;
+  close(): void;
+}
+
+/** `node:http` would silently replace a connection that is reset between two requests. */
+function dial(host: string): Connection {
+  const socket = connect({ host, port: 80, noDelay: true }).setEncoding("utf8");
+  const failure = Promise.withResolvers<string>();
+  let step = Promise.withResolvers<string | undefined>();
+  let answer = "";
+  socket.on("connect", () => step.resolve(undefined));
+  socket.on("end", () => failure.resolve("closed by the server"));
+  socket.on("error", ({ code, message }: NodeJS.ErrnoException) =>
+    failure.resolve(code ?? message),
+  );
+  socket.on("data", (text: string) => {
+    answer += text;
+    if (!answer.startsWith("HTTP/1.1 200")) failure.resolve(answer.split("\r")[0] ?? "");
+    // Each backend answers with one line of JSON.
+    else if (answer.endsWith("}\n")) step.resolve(undefined);
+  });
+  const finish = (timeoutMs: number): Promise<string | undefined> => {
+    const { promise, resolve } = step;
+    // After a pause of this process, timers run before the events of sockets.
+    const timer = setTimeout(() => setImmediate(resolve, "timeout"), timeoutMs);
+    return Promise.race([failure.promise, promise]).finally(() => clearTimeout(timer));
+  };
+  return {
+    established: finish,
+    request(timeoutMs) {
+      step = Promise.withResolvers();
+      answer = "";
+      socket.write("GET / HTTP/1.1\r\nHost: web\r\n\r\n");
+      return finish(timeoutMs);
+    },
+    // A reset leaves no connection in TIME_WAIT.
+    close: () => void (socket.readyState === "open" ? socket.resetAndDestroy() : socket.destroy()),
+  };
+}
+
+function print(attempt: Attempt): void {
+  process.stdout.write(`${JSON.stringify(attempt)}\n`);
+}

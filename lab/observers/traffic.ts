@@ -1,0 +1,191 @@
+/** A client that opens new connections all the time, keeps others open, and counts their cuts. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { eventually } from "../eventually.ts";
+import type { Lab } from "../lab.ts";
+import { ClientProgram } from "./client-program.ts";
+
+/** What the client does. All connections go to port 80. `DEFAULTS` has the defaults. */
+export interface Load {
+  readonly addresses: readonly string[];
+  /** New connections per second, to each address. */
+  readonly perSecond?: number;
+  /** HTTP requests on each new connection. With 0, a busy server doesn't look like an outage. */
+  readonly requests?: number;
+  /** For the handshake of a new connection, and for each of its requests. */
+  readonly timeoutMs?: number;
+  /** Connections that stay open, spread over all addresses. After a cut, they reconnect. */
+  readonly openConnections?: number;
+  /** Time between two requests on one connection. */
+  readonly pauseMs?: number;
+  /** Empties the neighbor cache before new connections, as if each came from another host. */
+  readonly forgetsNeighbors?: boolean;
+  /** The client counts as served after this time without a failure of a new connection. */
+  readonly quietMs?: number;
+}
+
+const DEFAULTS = {
+  perSecond: 0,
+  requests: 1,
+  timeoutMs: 1_000,
+  openConnections: 0,
+  pauseMs: 500,
+  forgetsNeighbors: false,
+  quietMs: 2_000,
+};
+
+/** A new connection, or a request on an open one. */
+export interface Attempt {
+  readonly address: string;
+  /** The number of the open connection, from 0. Absent for a new one. */
+  readonly slot?: number;
+  /** Unix ms. All addresses get their new connections at the same time. */
+  readonly sentAt: number;
+  readonly error?: string | undefined;
+  /** The connection had worked before this error. */
+  readonly isCut?: boolean;
+}
+
+/** Timeout on a busy machine. */
+const PATIENCE_MS = 180_000;
+
+export class Traffic {
+  readonly #program: ClientProgram<Attempt>;
+  readonly #load: Required<Load>;
+  #startedAt = 0;
+
+  private constructor(program: ClientProgram<Attempt>, load: Required<Load>) {
+    this.#program = program;
+    this.#load = load;
+  }
+
+  /** Starts in this network namespace, by default the client's. No address has to work yet. */
+  static async start(lab: Lab, load: Load, namespace?: string): Promise<Traffic> {
+    const file = join(import.meta.dirname, "traffic-program.ts");
+    const full = { ...DEFAULTS, ...load };
+    const args = [JSON.stringify(full)];
+    return new Traffic(await ClientProgram.start(lab, file, args, namespace), full);
+  }
+
+  /** Starts, and returns when all connections work. Only the attempts after that count. */
+  static async served(lab: Lab, load: Load, namespace?: string): Promise<Traffic> {
+    const traffic = await Traffic.start(lab, load, namespace);
+    try {
+      await Promise.all([traffic.untilServed(), traffic.untilOpen()]);
+    } catch (error) {
+      await traffic.stop();
+      throw error;
+    }
+    traffic.#startedAt = Date.now();
+    return traffic;
+  }
+
+  /**
+   * Waits until the new connections of `quietMs` have all worked. Only those after this call count.
+   *
+   * @throws Error after the timeout
+   */
+  async untilServed(timeoutMs = PATIENCE_MS): Promise<void> {
+    const { addresses, perSecond, quietMs } = this.#load;
+    const count = Math.ceil((quietMs / 1000) * perSecond) * addresses.length;
+    const since = Date.now();
+    await this.#program.until(() => this.results(since).opened.length >= count, PATIENCE_MS);
+    await eventually(
+      () => {
+        const failed = this.results(since).opened.slice(-count).filter(hasFailed);
+        assert.ok(failed.length === 0, `no connection to ${addressesOf(failed)}`);
+      },
+      { timeoutMs, intervalMs: 100, what: "the client to be served" },
+    );
+  }
+
+  /**
+   * Waits until each open connection, or its replacement, has the answer to a new request.
+   *
+   * @throws Error after three minutes
+   */
+  async untilOpen(): Promise<void> {
+    const since = Date.now();
+    await this.#program.until((lines) => {
+      const recent = lines.filter(({ slot, sentAt }) => slot !== undefined && sentAt >= since);
+      const slots = new Set(recent.filter((each) => !hasFailed(each)).map(({ slot }) => slot));
+      return slots.size === this.#load.openConnections;
+    }, PATIENCE_MS);
+  }
+
+  /** @throws AssertionError unless the open connections still work, and none was ever cut. */
+  async expectNoCut(): Promise<void> {
+    await this.untilOpen();
+    assert.deepEqual(this.results().cuts, []);
+  }
+
+  /** The results so far, of the attempts that began at this time (Unix ms) or later. */
+  results(since = this.#startedAt): TrafficResults {
+    return new TrafficResults(this.#program.lines.filter(({ sentAt }) => sentAt >= since));
+  }
+
+  /** Stops, and returns the results. By then, each open connection has worked again, or is cut. */
+  async stop(): Promise<TrafficResults> {
+    await this.#program.stop();
+    return this.results();
+  }
+}
+
+/** What the client saw. */
+export class TrafficResults {
+  /** The new connections, in the order in which they ended. */
+  readonly opened: readonly Attempt[];
+  /** Those that failed. */
+  readonly failed: readonly Attempt[];
+  /** The client reconnects, so there can be more cuts than open connections. */
+  readonly cuts: readonly Attempt[];
+
+  constructor(attempts: readonly Attempt[]) {
+    this.opened = attempts.filter(({ slot }) => slot === undefined);
+    this.failed = this.opened.filter(hasFailed);
+    this.cuts = attempts.filter(({ isCut }) => isCut === true);
+  }
+
+  /** When the last new connection that failed began (Unix ms). -Infinity if none failed. */
+  get lastFailureAt(): number {
+    return Math.max(...this.failed.map(({ sentAt }) => sentAt));
+  }
+
+  /** The time in which new connections to at least one address failed. */
+  get outageMs(): number {
+    const bad = new Set(this.failed.map(({ sentAt }) => sentAt));
+    const times = [...new Set(this.opened.map(({ sentAt }) => sentAt))].toSorted((a, b) => a - b);
+    return times.reduce((sum, at, i) => (bad.has(at) ? sum + (times[i + 1] ?? at) - at : sum), 0);
+  }
+
+  /** For the worst address, the longest time in which every new connection failed. */
+  get longestGapMs(): number {
+    const failingSince = new Map<string, number>();
+    let longest = 0;
+    for (const attempt of this.opened.toSorted((a, b) => a.sentAt - b.sentAt)) {
+      const since = failingSince.get(attempt.address);
+      if (since !== undefined) longest = Math.max(longest, attempt.sentAt - since);
+      if (hasFailed(attempt)) failingSince.set(attempt.address, since ?? attempt.sentAt);
+      else failingSince.delete(attempt.address);
+    }
+    return longest;
+  }
+
+  toString(): string {
+    const errors = new Set([...this.failed, ...this.cuts].map(({ error }) => error));
+    return (
+      `${this.failed.length} of ${this.opened.length} new connections failed, ` +
+      `all of them for ${this.longestGapMs} ms; ${this.cuts.length} open connections were cut` +
+      (errors.size === 0 ? "" : ` (${[...errors].join(", ")})`)
+    );
+  }
+}
+
+/** The addresses of these attempts, each once, for a message. */
+export function addressesOf(attempts: readonly Attempt[]): string {
+  return [...new Set(attempts.map(({ address }) => address))].join(", ");
+}
+
+function hasFailed({ error }: Attempt): boolean {
+  return error !== undefined;
+}
