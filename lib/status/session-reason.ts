@@ -3,6 +3,6 @@
  *
  * - `OtherSpeaker`: another program on the node has the session with this router.
  * - `LoadingSecret`: the speaker is reading the Secret with the password.
- * - `WaitingForTurn`: a change of the BGPPeer needs a new session, and other nodes go first.
+ * - `WaitingForTurn`: only older speakers write it, while they delay a reset.
  */
 export type SessionReason = "OtherSpeaker" | "LoadingSecret" | "WaitingForTurn";

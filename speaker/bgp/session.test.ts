@@ -4,7 +4,8 @@ import { formatPrefix, type Route, type Routes } from "../../lib/placement/route
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
 import { decodeNotification, encodeNotification } from "./notification-message.ts";
 import { decodeOpen, encodeOpen, isExtendedOpen, type OpenMessage } from "./open-message.ts";
-import { BgpSession, type SessionOutput, type SessionSettings } from "./session.ts";
+import { BgpSession, type SessionOutput } from "./session.ts";
+import type { SessionSettings } from "./settings.ts";
 
 const settings: SessionSettings = {
   asn: 64_512,
@@ -473,7 +474,7 @@ describe("the end of a BGP session", () => {
     const fixture = new SessionWithRouter({ connectTimeSeconds: 3_600 });
     fixture.timeout();
     fixture.handle({ kind: "disconnected", reason: "connection refused" });
-    fixture.handle({ kind: "timers", settings });
+    fixture.handle({ kind: "settings", settings });
     expect(fixture.waitMs).toBe(5_000);
   });
 

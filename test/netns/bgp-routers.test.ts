@@ -114,7 +114,6 @@ function planFor(
       password: undefined,
       maxSilenceMs: 180_000,
     },
-    hasHoldTime: false,
     settings: {
       asn: 64_512,
       peerAsn: 64_513,
@@ -201,7 +200,6 @@ test.skipIf(reason !== undefined)(
       clock: systemClock,
       random: systemRandom,
       log: silentLogger,
-      turnMs: () => 0,
       onChanged(name) {
         if (sessions.status(name)?.state === "Established") established.add(name);
         else if (established.has(name)) interrupted.add(name);

@@ -105,8 +105,8 @@ spec:
                 holdTime:
                   description: >-
                     Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
-                    4271, section 4.2). A change resets the session. Defaults to three times
-                    keepaliveTime.
+                    4271, section 4.2). Defaults to three times keepaliveTime. The session resets if
+                    the negotiated hold time changes.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
@@ -114,7 +114,6 @@ spec:
                 keepaliveTime:
                   description: >-
                     Interval between KEEPALIVE messages. Defaults to a third of holdTime, or to 30s.
-                    A change doesn't affect the hold time of a running session.
                   type: string
                 routerID:
                   description: >-
@@ -335,8 +334,8 @@ spec:
                 holdTime:
                   description: >-
                     Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
-                    4271, section 4.2). A change resets the session. Defaults to three times
-                    keepaliveTime.
+                    4271, section 4.2). Defaults to three times keepaliveTime. The session resets if
+                    the negotiated hold time changes.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
@@ -344,7 +343,6 @@ spec:
                 keepaliveTime:
                   description: >-
                     Interval between KEEPALIVE messages. Defaults to a third of holdTime, or to 30s.
-                    A change doesn't affect the hold time of a running session.
                   type: string
                 connectTime:
                   description: >-

@@ -124,8 +124,7 @@ spec:
                   description: >-
                     What the session waits for, if it isn't the router. OtherSpeaker means that
                     another program on the node has the session. LoadingSecret lasts at most 5
-                    seconds. WaitingForTurn means that a change of the BGPPeer resets the session
-                    within 72 seconds, after those of other nodes.
+                    seconds. Only older speakers write WaitingForTurn.
                   type: string
                   enum: [OtherSpeaker, LoadingSecret, WaitingForTurn]
                 lastError:

@@ -20,7 +20,6 @@ describe("a BGPPeer", () => {
       sourceAddress: undefined,
       routerId: undefined,
       holdTimeSeconds: 90,
-      hasHoldTime: false,
       keepaliveTimeSeconds: 30,
       connectTimeSeconds: undefined,
       nodeSelectors: [],

@@ -74,7 +74,7 @@ onLinux("a connection to a router", () => {
   });
 
   test("is closed when the router has closed its end too", async () => {
-    // The connection's own limit of a second never ends.
+    // The connection's own time limit never ends.
     const { setTimeout: after } = globalThis;
     vi.useFakeTimers({ toFake: ["setTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -95,6 +95,7 @@ onLinux("a connection to a router", () => {
     });
     await connection.close();
     expect(isClosedByRouter).toBe(true);
+    expect(connection.defaultSource()).toBe("127.0.0.1");
   });
 
   test("ends if the router accepts nothing for too long", async () => {
@@ -110,13 +111,17 @@ onLinux("a connection to a router", () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  test("doesn't wait longer than a second for a router that never closes its end", async () => {
+  test("doesn't wait longer than 10 s for a router that never closes its end", async () => {
     const sockets: Socket[] = [];
     const target = await listen((socket) => sockets.push(socket.resume()));
     const connection = await new Promise<RouterConnection>((resolve) => {
       const opened = connect(target, { onConnected: () => resolve(opened) });
     });
-    await connection.close();
+    vi.useFakeTimers({ toFake: ["setTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const closed = connection.close();
+    vi.advanceTimersByTime(10_000);
+    await closed;
     for (const socket of sockets) socket.destroy();
   });
 });
@@ -160,6 +165,12 @@ onLinux("beside another session with the router", () => {
     const target = await listen(closeWithPeer);
     await connectAsOther("127.0.0.1", target);
     expect(await attempt({ ...target, sourceAddress: "127.0.0.2" })).toBe("connected");
+  });
+
+  test("doesn't look for one right after a reset of its own session", async () => {
+    const target = await listen(closeWithPeer);
+    await connectAsOther("127.0.0.1", target);
+    expect(await attempt({ ...target, wasOwn: true })).toBe("connected");
   });
 
   test("connects if the session is its own", async () => {

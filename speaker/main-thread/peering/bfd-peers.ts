@@ -18,10 +18,7 @@ export interface BfdStatus {
 export interface BfdPeersOptions {
   /** Receives all routers that the packet thread should watch from now on. */
   readonly watch: (routers: readonly BfdPeer[]) => void;
-  /**
-   * The router address of this peer's running BGP session, which can lag behind the BGPPeer. BFD
-   * watches this address, because the router would end the session if BFD stopped first.
-   */
+  /** The two ends of this peer's BGP session, which BFD uses too. */
   readonly targetOf: (peer: string) => RouterTarget | undefined;
 }
 

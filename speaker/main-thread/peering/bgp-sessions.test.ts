@@ -27,7 +27,6 @@ function to(address: string): SessionPlan {
       maxSilenceMs: 180_000,
     },
     settings,
-    hasHoldTime: false,
     routes: new Map(),
   };
 }
@@ -44,7 +43,6 @@ function sessionsWith(
       random: seededRandom(1),
       log: silentLogger,
       connect: router.connect,
-      turnMs: () => 0,
       onChanged,
     }),
   };

@@ -68,19 +68,29 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
     expect(states()[0]).toMatchObject({ bgpStatus: "Established", bfdStatus: "Down" });
   });
 
-  test("watches the former router until the node has replaced its session", async () => {
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, bfdProfile: "fast", peerAddress: "172.20.0.2" },
-    });
-    const watched = (): unknown[] =>
-      [...cluster.threads.values()].map(({ watched: routers }) =>
-        routers.map(({ address }) => address),
-      );
-    await cluster.clock.advance(4_000);
-    expect(watched()).toEqual([["172.20.0.2"], ["172.20.0.1"]]);
-    await cluster.clock.advance(8_000);
-    expect(watched()).toEqual([["172.20.0.2"], ["172.20.0.2"]]);
+  test("keeps the new session if the router restarts BFD after an edit", async () => {
+    const edited = { ...spec, bfdProfile: "fast", holdTime: "9s" };
+    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: edited });
+    for (const [ms, left] of [
+      [500, 2],
+      [2_000, 1],
+    ] as const) {
+      await cluster.clock.advance(ms);
+      thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: true });
+      expect(cluster.router.connections).toHaveLength(left);
+    }
+  });
+
+  test("watches another address after an edit, but keeps BFD if the ends stay", async () => {
+    for (const [fields, address] of [
+      [{ sourceAddress: "172.20.0.11" }, "172.20.0.1"],
+      [{ peerAddress: "172.20.0.2" }, "172.20.0.2"],
+    ] as const) {
+      const edited = { ...spec, bfdProfile: "fast", ...fields };
+      cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: edited });
+      await cluster.clock.advance(1_000);
+      expect(thread().watched).toMatchObject([{ address, sourceAddress: undefined }]);
+    }
   });
 
   test("keeps the BGP session when the router ends BFD on purpose", () => {

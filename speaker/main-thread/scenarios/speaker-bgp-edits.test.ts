@@ -13,16 +13,17 @@ beforeEach(async () => {
 
 afterEach(() => stopCluster(cluster));
 
-async function edit(fields: object): Promise<void> {
+async function edit(fields: object, waitMs = 12_000): Promise<void> {
   const spec = { ...PEER_SPEC, ...fields };
   cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec });
-  await cluster.clock.advance(12_000);
+  await cluster.clock.advance(waitMs);
 }
 
 test.each([
   [{ myASN: 65_000 }, { open: { asn: 65_000 } }],
   [{ localASN: 65_001 }, { open: { asn: 65_001 } }],
   [{ holdTime: "9s" }, { open: { holdTimeSeconds: 9 } }],
+  [{ keepaliveTime: "3s" }, { open: { holdTimeSeconds: 9 } }],
   [{ routerID: "0.0.0.9" }, { open: { identifier: 9 } }],
   [{ enableGracefulRestart: true }, { open: { gracefulRestart: { seconds: 120 } } }],
   [{ dualStackAddressFamily: true }, { open: { families: ["IPv4", "IPv6"] } }],
@@ -32,9 +33,79 @@ test.each([
   [{ sourceAddress: "172.20.0.99" }, { target: { sourceAddress: "172.20.0.99" } }],
   [{ vrf: "red" }, { target: { device: "red" } }],
   [{ password: "s3cret" }, { target: { password: "s3cret" } }],
-])("the router sees the edit %j of a running session", async (fields, connection) => {
-  await edit(fields);
+])("the router sees the edit %j on all nodes at once", async (fields, connection) => {
+  await edit(fields, 150);
   expect(cluster.router.connections).toMatchObject([connection, connection]);
+});
+
+test.each([
+  [{}, { holdTime: "1m30s", keepaliveTime: "30s", peerPort: 179, localASN: PEER_SPEC.myASN }],
+  [{}, { enableGracefulRestart: false, dualStackAddressFamily: false, ebgpMultiHop: false }],
+  [{}, { password: "", passwordSecret: {}, vrf: "", bfdProfile: "", nodeSelectors: [{}] }],
+  [{}, { holdTime: "90s", keepaliveTime: "1s", connectTime: "1s" }],
+  [{}, { sourceAddress: "172.20.0.11" }],
+  [{}, { peerASN: undefined, dynamicASN: "external" }],
+  // The router offers 120 s.
+  [{ holdTime: "120s" }, { holdTime: "180s" }],
+])("no session is reset between %j and %j, which mean the same", async (first, second) => {
+  await edit(first);
+  const before = [...cluster.router.connections];
+  for (const fields of [second, first]) {
+    await edit(fields);
+    expect(cluster.router.connections.filter((each) => before.includes(each))).toHaveLength(2);
+  }
+});
+
+test("the next connection uses an edit that needed no reset", async () => {
+  await edit({ holdTime: "120s" });
+  await edit({ holdTime: "180s" });
+  for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
+  await cluster.clock.advance(1_000);
+  const next = { target: { maxSilenceMs: 360_000, wasOwn: false }, open: { holdTimeSeconds: 180 } };
+  expect(cluster.router.connections).toMatchObject([next, next]);
+});
+
+test("without its sourceAddress, a session moves to the one that the kernel chooses", async () => {
+  await edit({ sourceAddress: "172.20.0.99" });
+  await edit({});
+  const moved = { target: { sourceAddress: undefined, wasOwn: false } };
+  expect(cluster.router.connections).toMatchObject([moved, moved]);
+});
+
+test.each([
+  ["edited", () => edit({ routerID: "0.0.0.8" })],
+  ["deleted", () => cluster.api.remove(bgpPeers, { name: "router", namespace })],
+])("after a BGPPeer was %s, nodes give FRR time to delete its neighbor", async (_, change) => {
+  const { router, clock } = cluster;
+  const closing = Promise.withResolvers<void>();
+  router.closing = closing.promise;
+  await change();
+  await clock.advance(1_000);
+  await edit({ routerID: "0.0.0.9" });
+  closing.resolve();
+  await clock.advance(90);
+  expect(router.connections).toEqual([]);
+  await clock.advance(20);
+  expect(router.connections).toMatchObject([{ open: { identifier: 9 } }, {}]);
+});
+
+test("nodes don't wait for a dead router when you name another one", async () => {
+  cluster.router.closing = new Promise(() => {});
+  await edit({ peerAddress: "172.20.0.2" }, 150);
+  expect(cluster.router.connections).toHaveLength(2);
+});
+
+test("a reset doesn't last until the node has read all its sockets", async () => {
+  await edit({ holdTime: "9s" }, 150);
+  expect(cluster.router.connections[0]?.target.wasOwn).toBe(true);
+});
+
+test("a router that refuses right after a reset doesn't cost the connectTime", async () => {
+  cluster.router.refusal = "connection reset";
+  await edit({ holdTime: "9s", connectTime: "120s" }, 1_000);
+  cluster.router.refusal = undefined;
+  await cluster.clock.advance(200);
+  expect(cluster.router.connections).toHaveLength(2);
 });
 
 test("a clash of router IDs advises routerID, and not another source address", async () => {

@@ -10,7 +10,6 @@ import {
 } from "../../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { READY_WITHIN_MS } from "../peering/bgp-announcer.ts";
-import { REPLACE_AFTER_MS } from "../peering/bgp-sessions.ts";
 import {
   PEER_SPEC as spec,
   sessionStates,
@@ -145,35 +144,6 @@ describe("a speaker with a BGP peer", () => {
     expect(cluster.router.connections).toContain(first);
   });
 
-  test("replaces the session node by node for a hold time, but for no other timer", async () => {
-    const before = [...cluster.router.connections];
-    const kept = (): boolean[] =>
-      before.map((connection) => cluster.router.connections.includes(connection));
-    const timers = { keepaliveTime: "1s", connectTime: "1s" };
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, ...timers },
-    });
-    await cluster.clock.advance(60_000);
-    expect(kept()).toEqual([true, true]);
-    const sent = Number(
-      /^metallb_bgp_keepalives_sent\{.*\} (\d+)$/m.exec(
-        (await cluster.metrics.get("node1")?.registry.metrics()) ?? "",
-      )?.[1],
-    );
-    expect(sent).toBeGreaterThanOrEqual(25);
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, ...timers, holdTime: "30s" },
-    });
-    await cluster.clock.advance(4_000);
-    expect([kept(), cluster.router.connections.length]).toEqual([[false, true], 2]);
-    expect(states()[1]).toMatchObject({ reason: "WaitingForTurn" });
-    await cluster.clock.advance(8_000);
-    expect([kept(), cluster.router.connections.length]).toEqual([[false, false], 2]);
-    expect(cluster.router.connections.map(({ open }) => open?.holdTimeSeconds)).toEqual([30, 30]);
-  });
-
   test("keeps the session when the BGPPeer is renamed", async () => {
     const before = [...cluster.router.connections];
     cluster.api.put(bgpPeers, { metadata: { name: "renamed", namespace }, spec });
@@ -187,27 +157,6 @@ describe("a speaker with a BGP peer", () => {
     expect(states()).toMatchObject(
       ["node1", "node2"].map((node) => ({ node, bgpStatus: "Established", lastError: "" })),
     );
-  });
-
-  test("uses the newest timers when it connects again", async () => {
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, keepaliveTime: "3s" },
-    });
-    await cluster.clock.advance(60_000);
-    for (const connection of cluster.router.connections.splice(0)) {
-      connection.events.onEnd("connection reset");
-    }
-    await cluster.clock.advance(10_000);
-    expect(
-      cluster.router.connections.map(({ target, open }) => [
-        target.maxSilenceMs,
-        open?.holdTimeSeconds,
-      ]),
-    ).toEqual([
-      [18_000, 9],
-      [18_000, 9],
-    ]);
   });
 
   test("survives an error while it looks for new addresses of the node", async () => {
@@ -410,34 +359,6 @@ describe("a speaker with a BGP peer", () => {
     });
   });
 
-  test("connects again a second after the router has closed the old connection", async () => {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    cluster.router.closing = promise;
-    for (const routerID of ["1.1.1.1", "2.2.2.2"]) {
-      cluster.api.put(bgpPeers, {
-        metadata: { name: "router", namespace },
-        spec: { ...spec, routerID },
-      });
-      await cluster.clock.advance(30_000);
-      expect(cluster.router.connections).toEqual([]);
-    }
-    resolve();
-    await cluster.clock.advance(REPLACE_AFTER_MS - 10);
-    expect(cluster.router.connections).toEqual([]);
-    await cluster.clock.advance(20);
-    expect(cluster.router.connections).toHaveLength(2);
-  });
-
-  test("also waits if the BGPPeer was deleted and created again", async () => {
-    cluster.api.remove(bgpPeers, { name: "router", namespace });
-    await cluster.clock.advance(100);
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec });
-    await cluster.clock.advance(REPLACE_AFTER_MS - 10);
-    expect(cluster.router.connections).toEqual([]);
-    await cluster.clock.advance(100);
-    expect(cluster.router.connections.map(({ routes }) => routes.size)).toEqual([1, 1]);
-  });
-
   test("follows every setting of the BGPPeer", async () => {
     const settings = {
       localASN: 65_000,
@@ -521,8 +442,8 @@ describe("a speaker with a BGP peer", () => {
     ];
     expect(lines()).toEqual([
       ["bgpSessionDown", undefined],
-      refused,
       ["bgpSessionDown", undefined],
+      refused,
       refused,
     ]);
     cluster.api.remove(bgpPeers, { name: "router", namespace });
