@@ -61,7 +61,7 @@ export interface ProgramOptions {
  * output.
  *
  * @throws Error with what it wrote to standard error when it can't be started, exits with another
- *   code than 0, or takes too long
+ *   code than 0, or takes too long. If a signal ends it, the first line is like "ended by SIGSEGV".
  */
 export function runProgram({
   command,
@@ -82,10 +82,9 @@ export function runProgram({
         resolve(output);
         return;
       }
-      const why =
-        error.killed === true
-          ? `no result within ${timeoutMs / 1000} s`
-          : stderr.trim().slice(0, MAX_STDERR);
+      let why = stderr.trim().slice(0, MAX_STDERR);
+      if (error.killed === true) why = `no result within ${timeoutMs / 1000} s`;
+      else if (error.signal) why = `ended by ${error.signal}\n${why}`.trim();
       reject(new Error(why === "" ? error.message : why));
     });
     // A child that ends before it has read everything reports this with its exit code.

@@ -23,9 +23,7 @@ export function describeFirewallProblem(
   const { cause, nextStep } = {
     NftablesFailed: {
       cause: `nft failed: ${detail}`,
-      nextStep:
-        "Check that the speaker has the NET_ADMIN capability, and that the node's kernel has " +
-        `nftables with the modules ${modules}. Otherwise, ${turnOff}.`,
+      nextStep: `${nftAdvice(detail, modules)} To do without the option, ${turnOff}.`,
     },
     NoKubeProxy: {
       cause: "the node has no rules of kube-proxy",
@@ -39,4 +37,18 @@ export function describeFirewallProblem(
     },
   }[reason];
   return { reason, message: `${subject} on node ${node}, because ${cause}. ${effect}`, nextStep };
+}
+
+/** @param detail the first line of an error of `runProgram` */
+function nftAdvice(detail: string, modules: string): string {
+  if (/^(ended by SIGKILL|no result within)/.test(detail)) {
+    return "Check that the speaker has enough memory and CPU time.";
+  }
+  if (detail.startsWith("ended by SIG")) {
+    return "Please report this crash as a bug, with the output of `nft --version` on the node.";
+  }
+  return (
+    "Check that the speaker has the NET_ADMIN capability, and that the node's kernel has " +
+    `nftables with the modules ${modules}.`
+  );
 }

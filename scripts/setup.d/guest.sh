@@ -1,6 +1,7 @@
 # The kernel of a lab node in QEMU. Part of scripts/setup. See test/lab/guest/guest.ts.
 
 guest=$cache/guest-1
+current_nft=$cache/nft-trixie
 
 # Other distributions have other packages, so their tests with a guest are skipped.
 has_guest_kernel() {
@@ -8,10 +9,19 @@ has_guest_kernel() {
 }
 
 setup_guest() {
-  if [[ -d $guest ]]; then return; fi
-  # This needs kmod, and apt's lists.
+  if [[ -d $guest && -d $current_nft ]]; then return; fi
+  # This needs kmod, mmdebstrap, and apt's lists.
   join_background
   step guest "unpacking Debian's kernel" install_guest
+  step nft "unpacking Debian 13's nft" install_current_nft
+}
+
+# With its libraries. See test/netns/current-nft.ts.
+install_current_nft() {
+  if [[ -d $current_nft ]]; then return; fi
+  rm -rf --one-file-system "$current_nft.new"
+  mmdebstrap --variant=extract --include=nftables trixie "$current_nft.new"
+  mv "$current_nft.new" "$current_nft"
 }
 
 download_guest_packages() {

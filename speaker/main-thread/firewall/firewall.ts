@@ -113,7 +113,8 @@ export class Firewall {
     for (const feature of ["connectionDraining", "answerPing"] as const) {
       if (!options[feature]) continue;
       for (const family of FAMILIES) {
-        const rules = new RuleReconciler({ clock, nftables, onWritten: () => this.#report() });
+        const onWritten = (): void => this.#report();
+        const rules = new RuleReconciler({ clock, nftables, family, onWritten });
         this.#ruleSets.push({ feature, family, rules });
       }
     }

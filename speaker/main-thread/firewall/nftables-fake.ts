@@ -8,7 +8,7 @@ export class FakeNftables implements Nftables {
   /** Scripts with this word fail, as on a kernel without its module. */
   unsupported: string | undefined;
 
-  async apply(script: string): Promise<void> {
+  async apply(_family: IpFamily, script: string): Promise<void> {
     if (this.unsupported !== undefined && script.includes(this.unsupported)) {
       throw new Error("/dev/stdin:14:5-9: Error: Could not process rule: No such file\n  ^^^");
     }

@@ -1,4 +1,10 @@
-/** Reads and writes Herald's table with the program `nft`. Needs CAP_NET_ADMIN. */
+/**
+ * Reads and writes Herald's table with the program `nft`. Needs CAP_NET_ADMIN.
+ *
+ * `nft` usually reads the sets of all tables first, and can crash on one that a newer `nft` of the
+ * node has created. If its last command lists one table, set, or map, it reads only that table.
+ * So every call here ends with such a command.
+ */
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import { runProgram } from "../../../lib/runtime/child-process.ts";
 import { COUNTER, type DrainingMaps, SYNTAX, TABLE } from "./rules.ts";
@@ -10,7 +16,7 @@ const MAX_LISTING = 8 * 1024 * 1024;
 
 export interface Nftables {
   /** @throws Error with the message of `nft` */
-  apply(script: string): Promise<void>;
+  apply(family: IpFamily, script: string): Promise<void>;
   /** What an earlier speaker has left in a map: a next hop by VIP. Empty if it can't be read. */
   readMap(family: IpFamily, name: keyof DrainingMaps): Promise<ReadonlyMap<string, string>>;
   /** The VIPs for which an earlier speaker has answered ping. Empty if the set can't be read. */
@@ -26,15 +32,21 @@ export interface Nftables {
 interface Listed {
   readonly map?: { readonly elem?: readonly [{ elem?: { val: { concat?: string[] } } }, string][] };
   readonly set?: { readonly elem?: readonly { elem?: { val: string } }[] };
-  readonly counter?: { readonly packets: number };
+  readonly counter?: { readonly name: string; readonly packets: number };
 }
 
 export const systemNftables: Nftables = {
-  async apply(input) {
-    await runProgram({ command: "nft", args: ["--file", "-"], input, timeoutMs: NFT_TIMEOUT_MS });
+  async apply(family, script) {
+    await runProgram({
+      command: "nft",
+      args: ["--terse", "--file", "-"],
+      input: `${script}\nlist table ${tableOf(family)}\n`,
+      timeoutMs: NFT_TIMEOUT_MS,
+    });
   },
   async readMap(family, name) {
-    const elements = (await list("map", family, name)).flatMap(({ map }) => map?.elem ?? []);
+    const listed = await list(`list map ${tableOf(family)} ${name}`);
+    const elements = listed.flatMap(({ map }) => map?.elem ?? []);
     return new Map(
       elements.flatMap(([{ elem }, nextHop]) => {
         const vip = elem?.val.concat?.[0];
@@ -43,20 +55,24 @@ export const systemNftables: Nftables = {
     );
   },
   async readLed(family) {
-    const elements = (await list("set", family, "led")).flatMap(({ set }) => set?.elem ?? []);
-    return elements.flatMap(({ elem }) => elem?.val ?? []);
+    const listed = await list(`list set ${tableOf(family)} led`);
+    return listed.flatMap(({ set }) => set?.elem ?? []).flatMap(({ elem }) => elem?.val ?? []);
   },
   async readCounter(family) {
-    const listed = await list("counter", family, COUNTER);
-    return listed.find(({ counter }) => counter !== undefined)?.counter?.packets ?? 0;
+    const listed = await list("--terse", `list table ${tableOf(family)}`);
+    return listed.find(({ counter }) => counter?.name === COUNTER)?.counter?.packets ?? 0;
   },
 };
 
-async function list(kind: string, family: IpFamily, name: string): Promise<readonly Listed[]> {
+function tableOf(family: IpFamily): string {
+  return `${SYNTAX[family].ip} ${TABLE}`;
+}
+
+async function list(...args: readonly string[]): Promise<readonly Listed[]> {
   try {
     const json = await runProgram({
       command: "nft",
-      args: ["--json", "list", kind, SYNTAX[family].ip, TABLE, name],
+      args: ["--json", ...args],
       timeoutMs: NFT_TIMEOUT_MS,
       maxOutput: MAX_LISTING,
     });

@@ -1,6 +1,7 @@
 /** Keeps the rules of one feature and one IP family in the kernel. */
 
 import { messageOf } from "../../../lib/error-message.ts";
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Nftables } from "./nftables.ts";
 
@@ -15,6 +16,7 @@ const MAX_ERROR_LENGTH = 200;
 export interface RuleReconcilerOptions {
   readonly clock: Clock;
   readonly nftables: Pick<Nftables, "apply">;
+  readonly family: IpFamily;
   /** Called after each write. */
   readonly onWritten: () => void;
 }
@@ -55,11 +57,11 @@ export class RuleReconciler {
 
   async #write(): Promise<void> {
     if (this.#isWriting || this.#isStopped || this.#script === undefined) return;
-    const { clock, nftables, onWritten } = this.#options;
+    const { clock, nftables, family, onWritten } = this.#options;
     this.#timer?.cancel();
     this.#isWriting = true;
     this.#written = this.#script;
-    this.error = await nftables.apply(this.#script).then(() => undefined, reasonOf);
+    this.error = await nftables.apply(family, this.#script).then(() => undefined, reasonOf);
     this.#isWriting = false;
     if (this.#isStopped) return;
     const waitMs = this.#script === this.#written ? REWRITE_MS : 0;

@@ -17,6 +17,7 @@ import {
 } from "../../../lab/observers/observe.ts";
 import { Traffic } from "../../../lab/observers/traffic.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
+import { ADD_FOREIGN_SET, CURRENT_NFT } from "../../netns/current-nft.ts";
 import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";
 import { describeWithGuest } from "./describe-with-guest.ts";
 import { GUEST, SECOND_MAC } from "./guest.ts";
@@ -154,6 +155,8 @@ describeWithGuest("a node", LAB, (lab, guest) => {
 
   // All Services exist before kube-proxy starts, so that it syncs only once.
   beforeAll(async () => {
+    // Draining and ping must work on a node whose own nft is newer than Herald's.
+    await guest().run(ADD_FOREIGN_SET);
     const manifests = [
       deployment({ name: "web", replicas: 1, nodeName: BACKEND_HOST }),
       deployment({ name: "local", replicas: 3 }),
@@ -262,6 +265,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
           assert.match(await ping(address), /ttl=/),
         );
       }
+      assert.match(await guest().run(`${CURRENT_NFT} list ruleset`), /set led .*172\.20\.250\.1 /s);
       await moveWebTo("node2");
       const mac = await lab().nodeMac(GUEST);
       for (const address of VIPS.web) {
