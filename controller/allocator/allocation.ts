@@ -1,7 +1,7 @@
 /** Requests to the allocator, and their results. */
 import type { Pool } from "../../lib/config/config.ts";
-import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
-import type { SharingTerms } from "./sharing.ts";
+import { type IpAddress, type IpFamily, sameAddresses } from "../../lib/net/ip-address.ts";
+import { sameTerms, type SharingTerms } from "./sharing.ts";
 
 /** The constraints on the addresses of a Service. */
 export interface KeepRequest {
@@ -24,6 +24,9 @@ export interface AllocationRequest extends KeepRequest {
   readonly pool?: string | undefined;
 }
 
+/** A request that can't be read has no `addresses`. Its Service only keeps what it has. */
+export type KnownRequest = KeepRequest & Partial<AllocationRequest>;
+
 /** Why a request was refused. Each is a reason of the condition `metallb.io/AddressAssigned`. */
 export type RefusalReason =
   | "NoPools"
@@ -39,20 +42,10 @@ export type RefusalReason =
   | "FamilyMismatch";
 
 export interface Refusal {
-  readonly kind: "refused";
   readonly reason: RefusalReason;
   /** For the user. */
   readonly message: string;
 }
-
-export interface Assignment {
-  readonly kind: "assigned";
-  /** One or two addresses of one pool. */
-  readonly addresses: readonly IpAddress[];
-  readonly pool: string;
-}
-
-export type AllocationResult = Assignment | Refusal;
 
 /** What a Service holds. */
 export interface Holding {
@@ -61,6 +54,41 @@ export interface Holding {
   readonly pool: string;
   /** The terms on which the Service shares its addresses. Undefined: it doesn't share them. */
   readonly sharing: SharingTerms | undefined;
+}
+
+/** What a Service holds from now on. */
+export interface Change {
+  readonly service: string;
+  readonly holding?: Holding | undefined;
+  /** The other Service of a swap. */
+  readonly partner?: Change;
+}
+
+export interface Decision extends Change {
+  /** Why the Service doesn't get what it requests. */
+  readonly refusal?: Refusal;
+  /** Only the grace period lets the Service keep its addresses. "losing": one goes at its end. */
+  readonly grace?: "losing" | "invalid";
+  /**
+   * The status has an address that may not be shared with another namespace. Such a Service can
+   * receive the other namespace's traffic, so nothing that its owner does may delay the removal.
+   */
+  readonly isIntruder?: boolean;
+}
+
+/** The addresses that a Service or a Node has to do with, besides those that it holds. */
+export interface Uses {
+  /** Automatic assignment takes them late, so that others don't get them by chance. */
+  readonly requested?: readonly IpAddress[];
+  /** In use although Herald didn't assign them. Automatic assignment takes them last. */
+  readonly elsewhere?: readonly IpAddress[];
+  /** They count as given up, so no other Service gets them before `free`, even from a new pool. */
+  readonly inStatus?: readonly IpAddress[];
+}
+
+/** Whether both have the same addresses and ports, whatever the pool is called. */
+export function isSameUse(a: Holding | undefined, b: Holding | undefined): boolean {
+  return sameAddresses(a?.addresses ?? [], b?.addresses ?? []) && sameTerms(a?.sharing, b?.sharing);
 }
 
 /** What is known about the addresses in a Service's status. */

@@ -8,6 +8,7 @@ import {
   parseIpRange,
 } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
+import { allocate, keep } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
 import { MAX_COUNT } from "./pool-set.ts";
 
@@ -47,11 +48,9 @@ function request(
 }
 
 function outcome(allocator: Allocator, requested: AllocationRequest): string {
-  const result = allocator.allocate(requested);
+  const result = allocate(allocator, requested);
   allocator.free(requested.service);
-  return result.kind === "assigned"
-    ? result.addresses.map(formatIpAddress).join(",")
-    : result.reason;
+  return "reason" in result ? result.reason : result.addresses.map(formatIpAddress).join(",");
 }
 
 describe("automatic assignment", () => {
@@ -72,14 +71,14 @@ describe("automatic assignment", () => {
       pool("p", ["10.0.0.255-10.0.2.0", "10.9.0.0/32", "10.9.0.255/32"], { avoidBuggyIps: true }),
     );
     expect(outcome(allocator, request("a"))).toBe("10.0.1.1");
-    expect(allocator.count("p", "IPv4")).toEqual({ total: 254n, inUse: 1n, available: 253n });
+    expect(allocator.pools.count("p", "IPv4")).toEqual({ total: 254n, inUse: 1n, available: 253n });
     expect(outcome(allocator, request("b", { addresses: ["10.0.2.0"] }))).toBe("AddressNotInPool");
   });
 
   test("handles a /8 and a /64 without walking them", () => {
     const allocator = withPools(pool("p", ["10.0.0.0/8", "fd00::/64"]));
     for (let index = 0; index < 3000; index++) {
-      allocator.allocate(request(`s${index}`, { families: ["IPv6"] }));
+      allocate(allocator, request(`s${index}`, { families: ["IPv6"] }));
     }
     expect(outcome(allocator, request("last", { addresses: ["10.255.255.255"] }))).toBe(
       "10.255.255.255",
@@ -90,12 +89,12 @@ describe("automatic assignment", () => {
         request("far", { families: ["IPv6"], addresses: ["fd00::ffff:ffff:ffff:ffff"] }),
       ),
     ).toBe("fd00::ffff:ffff:ffff:ffff");
-    expect(allocator.count("p", "IPv6")).toEqual({
+    expect(allocator.pools.count("p", "IPv6")).toEqual({
       total: MAX_COUNT,
       inUse: 3001n,
       available: MAX_COUNT - 3001n,
     });
-    expect(allocator.count("p", "IPv4")?.available).toBe(2n ** 24n - 1n);
+    expect(allocator.pools.count("p", "IPv4").available).toBe(2n ** 24n - 1n);
   });
 
   test("tries restricted pools by priority, then others by name, if autoAssign is set", () => {
@@ -137,35 +136,35 @@ describe("requests", () => {
 
   test("refuses with the reason", () => {
     const allocator = withPools(...pools);
-    allocator.allocate(request("holder", { addresses: ["10.0.0.5"] }));
-    const allocate = (rest: Parameters<typeof request>[1]): string =>
+    allocate(allocator, request("holder", { addresses: ["10.0.0.5"] }));
+    const ask = (rest: Parameters<typeof request>[1]): string =>
       outcome(allocator, request("asker", rest));
-    expect(allocate({ addresses: ["10.0.0.5"] })).toBe("AddressInUse");
-    expect(allocate({ addresses: ["192.0.2.1"] })).toBe("AddressNotInPool");
-    expect(allocate({ addresses: ["fd00::1"] })).toBe("FamilyMismatch");
-    expect(allocate({ addresses: ["10.0.0.6"], pool: "q" })).toBe("AddressNotInRequestedPool");
-    expect(allocate({ pool: "nowhere" })).toBe("UnknownPool");
-    expect(allocate({ pool: "p", families: ["IPv6"] })).toBe("PoolHasNoSuchFamily");
+    expect(ask({ addresses: ["10.0.0.5"] })).toBe("AddressInUse");
+    expect(ask({ addresses: ["192.0.2.1"] })).toBe("AddressNotInPool");
+    expect(ask({ addresses: ["fd00::1"] })).toBe("FamilyMismatch");
+    expect(ask({ addresses: ["10.0.0.6"], pool: "q" })).toBe("AddressNotInRequestedPool");
+    expect(ask({ pool: "nowhere" })).toBe("UnknownPool");
+    expect(ask({ pool: "p", families: ["IPv6"] })).toBe("PoolHasNoSuchFamily");
     expect(outcome(new Allocator(), request("asker"))).toBe("NoPools");
-    expect(allocator.holding("asker")).toBeUndefined();
+    expect(allocator.holdings.get("asker")).toBeUndefined();
   });
 
   test("keeps the address while a new request is refused, and replaces it when granted", () => {
     const allocator = withPools(...pools);
-    allocator.allocate(request("a"));
-    allocator.allocate(request("b"));
+    allocate(allocator, request("a"));
+    allocate(allocator, request("b"));
     expect(outcome(allocator, request("a", { addresses: ["10.0.0.2"] }))).toBe("AddressInUse");
-    expect(allocator.holding("a")?.addresses.map(formatIpAddress)).toEqual(["10.0.0.1"]);
+    expect(allocator.holdings.get("a")?.addresses.map(formatIpAddress)).toEqual(["10.0.0.1"]);
     expect(outcome(allocator, request("a", { pool: "q" }))).toBe("10.1.0.1");
-    expect(allocator.occupantsOf(parseIpAddress("10.0.0.1"))).toEqual([]);
+    expect(allocator.occupantsOf(parseIpAddress("10.0.0.1")).names()).toEqual([]);
   });
 
   test("reserves a replaced address for its holder until it is settled", () => {
     const allocator = withPools(...pools);
-    allocator.allocate(request("a"));
-    allocator.allocate(request("a", { addresses: ["10.0.0.5"] }));
+    allocate(allocator, request("a"));
+    allocate(allocator, request("a", { addresses: ["10.0.0.5"] }));
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.1"] }))).toBe("AddressInUse");
-    allocator.allocate(request("a", { addresses: ["10.0.0.1"] }));
+    allocate(allocator, request("a", { addresses: ["10.0.0.1"] }));
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.5"] }))).toBe("AddressInUse");
     expect(allocator.free("a", [parseIpAddress("10.0.0.5")])).toEqual([]);
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.5"] }))).toBe("AddressInUse");
@@ -178,19 +177,22 @@ describe("requests", () => {
 describe("new pools", () => {
   test("leave the holders what they have, until they are asked to keep only what they may", () => {
     const allocator = withPools(pool("old", ["10.0.0.1-10.0.0.4"]));
-    for (const name of ["a", "b", "c"]) allocator.allocate(request(name));
+    for (const name of ["a", "b", "c"]) allocate(allocator, request(name));
     allocator.setPools(poolMap([pool("new", ["10.0.0.1-10.0.0.2"])]));
-    expect([...allocator.holdings().keys()]).toEqual(["a", "b", "c"]);
-    expect(["b", "c"].map((name) => allocator.validate(request(name))?.reason)).toEqual([
+    expect([...allocator.holdings.keys()]).toEqual(["a", "b", "c"]);
+    const decisions = ["b", "c"].map((name) =>
+      allocator.decide(request(name), { isInGracePeriod: true }),
+    );
+    expect(decisions.map(({ refusal }) => refusal?.reason)).toEqual([
       undefined,
       "AddressNotInPool",
     ]);
-    for (const name of ["a", "b", "c"]) allocator.keep(request(name));
-    expect([...allocator.holdings()].map(([name, holding]) => [name, holding.pool])).toEqual([
+    for (const name of ["a", "b", "c"]) keep(allocator, request(name));
+    expect([...allocator.holdings].map(([name, holding]) => [name, holding.pool])).toEqual([
       ["a", "new"],
       ["b", "new"],
     ]);
-    expect(allocator.count("new", "IPv4")?.inUse).toBe(2n);
+    expect(allocator.pools.count("new", "IPv4").inUse).toBe(2n);
   });
 });
 
@@ -232,21 +234,21 @@ describe("wide ranges", () => {
         expect(outcome(allocator, requestFor(value, text))).toBe(text);
         expect(outcome(allocator, requestFor(value, "late"))).toBe("AddressInUse");
       }
-      expect(allocator.count("p", "IPv6")?.inUse).toBe(BigInt(values.length));
+      expect(allocator.pools.count("p", "IPv6").inUse).toBe(BigInt(values.length));
       for (const value of values) {
         const address = { family: "IPv6" as const, value };
-        expect(allocator.holding(formatIpAddress(address))?.addresses).toEqual([address]);
-        expect(allocator.occupantsOf(address)).toEqual([formatIpAddress(address)]);
+        expect(allocator.holdings.get(formatIpAddress(address))?.addresses).toEqual([address]);
+        expect(allocator.occupantsOf(address).names()).toEqual([formatIpAddress(address)]);
         expect(allocator.release(formatIpAddress(address))).toEqual([address]);
-        expect(allocator.occupantsOf(address)).toEqual([]);
+        expect(allocator.occupantsOf(address).names()).toEqual([]);
       }
-      expect(allocator.count("p", "IPv6")?.inUse).toBe(0n);
+      expect(allocator.pools.count("p", "IPv6").inUse).toBe(0n);
     });
 
     test(`automatic assignment in ${name} passes over what others asked for`, () => {
       const allocator = withPools({ ...pool("p", []), ranges: [range] });
       for (const value of values) {
-        allocator.allocate({
+        allocate(allocator, {
           ...request(`far ${value}`, { families: ["IPv6"] }),
           addresses: [{ family: "IPv6", value }],
         });
@@ -261,7 +263,7 @@ describe("wide ranges", () => {
       }
       for (const value of free) allocator.release(`${value}`);
       for (const value of values) {
-        expect(allocator.occupantsOf({ family: "IPv6", value })).toEqual([`far ${value}`]);
+        expect(allocator.occupantsOf({ family: "IPv6", value }).names()).toEqual([`far ${value}`]);
       }
       expect(outcome(allocator, request("again", { families: ["IPv6"] }))).toBe(
         formatIpAddress({ family: "IPv6", value: free[0] ?? 0n }),
@@ -462,7 +464,7 @@ describe("against a model that walks every address", () => {
                 model.held.delete(step.service);
                 break;
               case "adopt":
-                if (allocator.holding(step.service) === undefined) {
+                if (allocator.holdings.get(step.service) === undefined) {
                   allocator.adopt(step.service, [parseIpAddress(step.address)]);
                 }
                 model.adopt(step.service, step.address);
@@ -470,8 +472,8 @@ describe("against a model that walks every address", () => {
               case "setPools": {
                 const next = poolsOf(step.layout, step.avoidBuggyIps);
                 allocator.setPools(next.real);
-                for (const service of allocator.holdings().keys()) {
-                  allocator.keep({
+                for (const service of allocator.holdings.keys()) {
+                  keep(allocator, {
                     service,
                     families: ["IPv4"],
                     oneIsEnough: false,
@@ -483,7 +485,7 @@ describe("against a model that walks every address", () => {
                 break;
               }
             }
-            const held = [...allocator.holdings()].map(
+            const held = [...allocator.holdings].map(
               ([
                 service,
                 {
@@ -496,7 +498,7 @@ describe("against a model that walks every address", () => {
               const inUse = each.addresses.filter((address) =>
                 [...model.held.values()].includes(address),
               ).length;
-              expect(allocator.count(each.name, "IPv4")).toEqual({
+              expect(allocator.pools.count(each.name, "IPv4")).toEqual({
                 total: BigInt(each.addresses.length),
                 inUse: BigInt(inUse),
                 available: BigInt(each.addresses.length - inUse),

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { Pool } from "../../lib/config/config.ts";
 import { parseIpRange } from "../../lib/net/ip-address.ts";
-import type { AllocationRequest, AllocationResult } from "./allocation.ts";
+import type { AllocationRequest, Holding, Refusal } from "./allocation.ts";
+import { allocate } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
 import { sharingTerms } from "./sharing.ts";
 
@@ -21,13 +22,13 @@ function allocatorWith(...addresses: string[]): Allocator {
   return allocator;
 }
 
-function allocate(
+function assign(
   allocator: Allocator,
   service: string,
   rest: Pick<AllocationRequest, "families" | "oneIsEnough" | "pool"> & { readonly key?: string },
-): AllocationResult {
+): Holding | Refusal {
   const { key, ...families } = rest;
-  return allocator.allocate({
+  return allocate(allocator, {
     service,
     addresses: [],
     admits: () => true,
@@ -38,10 +39,9 @@ function allocate(
 
 test("a Service on a free family isn't named as a conflict when the other family runs out", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
-  allocate(allocator, "holder-of-ipv6", IPV6);
-  allocate(allocator, "namesake", { ...IPV4, key: "k" });
-  expect(allocate(allocator, "s", { ...DUAL, key: "k" })).toEqual({
-    kind: "refused",
+  assign(allocator, "holder-of-ipv6", IPV6);
+  assign(allocator, "namesake", { ...IPV4, key: "k" });
+  expect(assign(allocator, "s", { ...DUAL, key: "k" })).toEqual({
     reason: "NoFreeAddress",
     message:
       "No pool that can serve this Service has free IPv4 and IPv6 addresses. " +
@@ -51,9 +51,8 @@ test("a Service on a free family isn't named as a conflict when the other family
 
 test("a Service on the family that has run out is named", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
-  allocate(allocator, "namesake", { ...DUAL, key: "k" });
-  expect(allocate(allocator, "s", { ...DUAL, key: "k" })).toMatchObject({
-    kind: "refused",
+  assign(allocator, "namesake", { ...DUAL, key: "k" });
+  expect(assign(allocator, "s", { ...DUAL, key: "k" })).toMatchObject({
     reason: "SharingConflict",
     message:
       "No free address is left. Port TCP/80 of fd00::1 is used by namesake. " +
@@ -63,36 +62,31 @@ test("a Service on the family that has run out is named", () => {
 
 test("pools without the family are not exhausted: no address that becomes free would help", () => {
   const ofIpv4 = allocatorWith("10.0.0.1/32");
-  expect(allocate(ofIpv4, "six", IPV6)).toEqual({
-    kind: "refused",
+  expect(assign(ofIpv4, "six", IPV6)).toEqual({
     reason: "PoolHasNoSuchFamily",
     message:
       "No pool that can serve this Service has IPv6 addresses. " +
       "Add a range to a pool, or request another pool.",
   });
-  expect(allocate(ofIpv4, "both", DUAL)).toEqual({
-    kind: "refused",
+  expect(assign(ofIpv4, "both", DUAL)).toEqual({
     reason: "PoolHasNoSuchFamily",
     message:
       "No pool that can serve this Service has IPv4 and IPv6 addresses. " +
       "Add a range to a pool, or request another pool.",
   });
-  expect(allocate(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({
-    kind: "refused",
+  expect(assign(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({
     reason: "PoolHasNoSuchFamily",
     message:
       'Pool "p" doesn\'t have IPv4 and IPv6 addresses. ' +
       "Add a range to a pool, or request another pool.",
   });
-  expect(allocate(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({
-    kind: "refused",
+  expect(assign(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({
     reason: "PoolHasNoSuchFamily",
     message:
       'Pool "p" doesn\'t have IPv6 addresses. Add a range to a pool, or request another pool.',
   });
-  allocate(ofIpv4, "holder", IPV4);
-  expect(allocate(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({
-    kind: "refused",
+  assign(ofIpv4, "holder", IPV4);
+  expect(assign(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({
     reason: "NoFreeAddress",
   });
 });

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
+import { allocate, keep } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
 import { sharingTerms } from "./sharing.ts";
 
@@ -32,8 +33,8 @@ function request(service: string, fields: Fields = {}): AllocationRequest {
 
 /** The addresses, or the reason and the message of the refusal. */
 function outcome(allocator: Allocator, service: string, fields?: Fields): string {
-  const result = allocator.allocate(request(service, fields));
-  if (result.kind === "refused") return `${result.reason}: ${result.message}`;
+  const result = allocate(allocator, request(service, fields));
+  if ("reason" in result) return `${result.reason}: ${result.message}`;
   return result.addresses.map(formatIpAddress).join();
 }
 
@@ -79,7 +80,7 @@ describe("on an address that a and b share", () => {
     ["a is deleted", "b", (allocator) => allocator.release("a")],
   ])("if b wants a's port, and %s, the port belongs to %s", (_, user, step) => {
     const allocator = shared();
-    allocator.forceKeep(request("b", onPorts(80)));
+    keep(allocator, request("b", onPorts(80)), true);
     step(allocator);
     expect(outcome(allocator, "c", onPorts(80))).toContain(`used by ${user}.`);
   });
@@ -96,10 +97,13 @@ describe("on an address that a and b share", () => {
   test("b loses for its new traffic policy, although a changes a port later", () => {
     const allocator = shared();
     const local = request("b", { sharing: sharingTerms("k", "app", []) });
-    allocator.forceKeep(local);
+    keep(allocator, local, true);
     const first = request("a", onPorts(81));
-    allocator.keep(first);
-    expect([allocator.isLosing(first), allocator.isLosing(local)]).toEqual([false, true]);
+    keep(allocator, first);
+    const graces = [first, local].map(
+      (each) => allocator.decide(each, { isInGracePeriod: true }).grace,
+    );
+    expect(graces).toEqual([undefined, "losing"]);
   });
 
   test.each<[string, (allocator: Allocator) => unknown]>([
@@ -113,7 +117,7 @@ describe("on an address that a and b share", () => {
     ],
   ])("a third Service joins although a Node has the address, if %s", (_, step) => {
     const allocator = shared();
-    allocator.recordOtherUse("node1", addresses);
+    allocator.observe("node1", { elsewhere: addresses });
     step(allocator);
     expect(outcome(allocator, "c", onPorts(53))).toBe(IP);
   });
@@ -127,44 +131,37 @@ test("a refusal says that the holder has no sharing key", () => {
 
 test("if Nodes have all addresses, the first pool still comes first", () => {
   const allocator = setPools(new Allocator(), { p: [`${IP}/32`], q: ["10.1.0.1/32"] });
-  allocator.recordOtherUse("node1", [IP, "10.1.0.1"].map(parseIpAddress));
+  allocator.observe("node1", { elsewhere: [IP, "10.1.0.1"].map(parseIpAddress) });
   expect(outcome(allocator, "a")).toBe(IP);
 });
 
 test("a requested address of any range comes before one that another host uses", () => {
   const allocator = withPool(`${IP}/32`, "10.1.0.1/32");
-  allocator.avoided.add(parseIpAddress(IP), "mac");
-  allocator.recordRequest("a", addresses);
-  allocator.recordRequest("b", ["fd00::1", "10.1.0.1"].map(parseIpAddress));
+  allocator.avoid(parseIpAddress(IP), "mac");
+  allocator.observe("a", { requested: addresses });
+  allocator.observe("b", { requested: ["fd00::1", "10.1.0.1"].map(parseIpAddress) });
   expect(outcome(allocator, "c")).toBe("10.1.0.1");
 });
 
 test("a Node can move from an address outside of the pools into one", () => {
   const allocator = withPool("10.0.0.1-10.0.0.2");
-  allocator.recordOtherUse("node1", [parseIpAddress("192.0.2.1")]);
-  allocator.recordOtherUse("node1", addresses);
+  allocator.observe("node1", { elsewhere: [parseIpAddress("192.0.2.1")] });
+  allocator.observe("node1", { elsewhere: addresses });
   expect(outcome(allocator, "a")).toBe("10.0.0.2");
 });
 
 test("a request reserves its address, although another Service has withdrawn the same one", () => {
   const allocator = withPool("10.0.0.1-10.0.0.2");
-  for (const service of ["a", "b"]) allocator.recordRequest(service, addresses);
-  allocator.recordRequest("a", []);
+  for (const service of ["a", "b"]) allocator.observe(service, { requested: addresses });
+  allocator.observe("a", { requested: [] });
   allocator.release("a");
   expect(outcome(allocator, "c")).toBe("10.0.0.2");
-});
-
-test("a Service that has its requested address no longer goes before others", () => {
-  const allocator = withPool(`${IP}/32`);
-  outcome(allocator, "a", { addresses });
-  allocator.recordRequest("a", addresses);
-  expect(allocator.hasOpenRequest("a")).toBe(false);
 });
 
 test("a host with many MAC addresses can push Services past 100 addresses at most", () => {
   const allocator = withPool("10.0.0.0/24");
   for (let host = 0; host < 200; host++) {
-    allocator.avoided.add(parseIpAddress(`10.0.0.${host}`), `mac${host}`);
+    allocator.avoid(parseIpAddress(`10.0.0.${host}`), `mac${host}`);
   }
   expect(outcome(allocator, "a")).toBe("10.0.0.100");
 });
@@ -196,5 +193,7 @@ test("of the addresses that another program wrote, a Service keeps one of each f
 test("a Service that drops a family isn't warned of a loss", () => {
   const allocator = withPool("10.0.0.0/24", "fd00::/64");
   outcome(allocator, "a", DUAL);
-  expect(allocator.isLosing(request("a"))).toBe(false);
+  expect(
+    allocator.decide(request("a", { pool: "x" }), { isInGracePeriod: true }).grace,
+  ).toBeUndefined();
 });

@@ -9,11 +9,10 @@ export class Occupancy {
   readonly #occupants = new Map<string, string | Occupants>();
   /** The shared addresses, by sharing key and then by their text. */
   readonly #shared = new Map<string, Map<string, IpAddress>>();
-  #version = 0;
+  readonly #onChange: (address: IpAddress) => void;
 
-  /** Grows with each change of the Services on an address. */
-  get version(): number {
-    return this.#version;
+  constructor(onChange: (address: IpAddress) => void) {
+    this.#onChange = onChange;
   }
 
   /**
@@ -69,7 +68,7 @@ export class Occupancy {
     const occupants = this.on(address);
     const { key: keyBefore, size: sizeBefore } = occupants;
     edit(occupants);
-    this.#version += 1;
+    this.#onChange(address);
     const { key, size } = occupants;
     if (size > 0) this.#occupants.set(text, occupants.soleOwner ?? occupants);
     else this.#occupants.delete(text);

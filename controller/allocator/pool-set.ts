@@ -1,6 +1,7 @@
 /** The pools of one configuration, with a lookup from an address to its pool. */
 import type { Pool } from "../../lib/config/config.ts";
-import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
+import { includesAddress, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
+import type { Holding } from "./allocation.ts";
 import { PoolRange } from "./pool-range.ts";
 
 /** Largest count that a status field can carry (int64). */
@@ -14,8 +15,8 @@ export interface AddressCount {
 }
 
 export class PoolSet {
-  /** By name. */
-  readonly pools: ReadonlyMap<string, Pool>;
+  /** Sorted by name. */
+  readonly byName: ReadonlyMap<string, Pool>;
   /**
    * In the order of the specs. The ranges of different pools never overlap, which lib/config/
    * checks.
@@ -23,7 +24,7 @@ export class PoolSet {
   readonly #ranges: readonly PoolRange[];
 
   constructor(pools: ReadonlyMap<string, Pool>) {
-    this.pools = pools;
+    this.byName = pools;
     this.#ranges = [...pools.values()].flatMap((pool) =>
       pool.ranges.map((range) => new PoolRange(pool, range)),
     );
@@ -34,20 +35,26 @@ export class PoolSet {
     return this.#ranges.find((range) => range.owns(address));
   }
 
-  /** The pool that has all these addresses, or undefined. */
-  poolOfAll([first, ...others]: readonly IpAddress[]): Pool | undefined {
-    const pool = first === undefined ? undefined : this.rangeOf(first)?.pool;
-    return others.every((address) => this.rangeOf(address)?.pool === pool) ? pool : undefined;
+  /**
+   * The pool that has all these addresses, or undefined. An invalid pool still counts as having the
+   * addresses that a Service has `held` from it.
+   */
+  poolOfAll(addresses: readonly IpAddress[], held?: Holding): Pool | undefined {
+    const [first, ...others] = addresses.map((address) => this.rangeOf(address)?.pool);
+    if (first !== undefined && others.every((pool) => pool === first)) return first;
+    const former = held && this.byName.get(held.pool);
+    if (held === undefined || former?.hasError !== true) return undefined;
+    return addresses.every((each) => includesAddress(held.addresses, each)) ? former : undefined;
   }
 
   /** The pool's ranges of the family, in the order of its spec. */
-  rangesIn(pool: Pool, family: IpFamily): readonly PoolRange[] {
-    return this.#ranges.filter((range) => range.pool === pool && range.family === family);
+  rangesIn(pool: string, family: IpFamily): readonly PoolRange[] {
+    return this.#ranges.filter((range) => range.pool.name === pool && range.family === family);
   }
 
   /** The pools with autoAssign, in two groups: those with a serviceAllocation, then the others. */
   automatic(admits: (pool: Pool) => boolean): readonly (readonly Pool[])[] {
-    const pools = [...this.pools.values()].filter((pool) => pool.autoAssign && admits(pool));
+    const pools = [...this.byName.values()].filter((pool) => pool.autoAssign && admits(pool));
     // The sort is stable: pools with the same priority stay in the order of their names.
     const restricted = pools
       .filter(({ serviceAllocation }) => serviceAllocation !== undefined)
@@ -55,7 +62,8 @@ export class PoolSet {
     return [restricted, pools.filter(({ serviceAllocation }) => serviceAllocation === undefined)];
   }
 
-  count(pool: Pool, family: IpFamily): AddressCount {
+  /** All numbers are zero if there is no such pool. */
+  count(pool: string, family: IpFamily): AddressCount {
     const ranges = this.rangesIn(pool, family);
     const usable = ranges.reduce((sum, range) => sum + range.usable, 0n);
     const inUse = ranges.reduce((sum, range) => sum + range.inUse, 0n);

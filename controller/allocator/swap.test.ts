@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
+import { allocate } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
 import { sharingTerms } from "./sharing.ts";
 
@@ -13,30 +14,30 @@ function setPool(allocator: Allocator, name: string, range: string): void {
 function request(service: string, ...ips: string[]): AllocationRequest {
   const addresses = ips.map(parseIpAddress);
   const families = addresses.map(({ family }) => family);
-  const sharing = sharingTerms("key", "", [], true);
+  const sharing = sharingTerms("key", "", service === "c" ? [] : ["TCP/80"], true);
   return { service, addresses, families, sharing, oneIsEnough: false, admits: () => true };
 }
 
 const OF_A = ["10.0.0.1", "fd00::1"];
 const OF_B = ["10.0.0.2", "fd00::2"];
 
-// A request can have waited for a long time, so the swap must check it again.
 test.each<[string, boolean, Partial<AllocationRequest>, ((allocator: Allocator) => unknown)?]>([
   ["each requests the other's", true, {}],
   ["one requests a third address", false, request("b", "10.0.0.1", "fd00::3")],
   ["one may not use the pool", false, { admits: () => false }],
+  ["one requests another pool", false, { pool: "q" }],
   ["one has no address", false, {}, (allocator) => allocator.release("b")],
   [
     "one would lack a family",
     false,
     {},
-    (allocator) => allocator.allocate(request("a", "10.0.0.1")),
+    (allocator) => allocate(allocator, request("a", "10.0.0.1")),
   ],
   [
     "a third Service shares one",
     false,
     {},
-    (allocator) => allocator.allocate(request("c", "10.0.0.1")),
+    (allocator) => allocate(allocator, request("c", "10.0.0.1")),
   ],
   ["one has left the pool", false, {}, (allocator) => setPool(allocator, "p", "10.0.0.2/32")],
   ["the pool is gone", false, {}, (allocator) => setPool(allocator, "q", "10.1.0.0/24")],
@@ -44,11 +45,14 @@ test.each<[string, boolean, Partial<AllocationRequest>, ((allocator: Allocator) 
   for (const isReversed of [false, true]) {
     const allocator = new Allocator();
     setPool(allocator, "p", "10.0.0.0/24");
-    allocator.allocate(request("a", ...OF_A));
-    allocator.allocate(request("b", ...OF_B));
+    allocate(allocator, request("a", ...OF_A));
+    allocate(allocator, request("b", ...OF_B));
     change?.(allocator);
 
     const [a, b] = [request("a", ...OF_B), { ...request("b", ...OF_A), ...ofB }];
-    expect(isReversed ? allocator.swap(b, a) : allocator.swap(a, b)).toBe(expected);
+    const { partner } = allocator.decide(isReversed ? b : a, {
+      requestOf: () => (isReversed ? a : b),
+    });
+    expect(partner !== undefined).toBe(expected);
   }
 });

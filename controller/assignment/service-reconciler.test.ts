@@ -3,7 +3,13 @@ import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { type KubeObject, namespaces, nodes } from "../../lib/kube/objects.ts";
 import { LateClient, WatchfulClient } from "../scenarios/late-client-fake.ts";
-import { ANNOTATION, oneAddress, type World } from "../scenarios/world-fake.ts";
+import {
+  ANNOTATION,
+  DUAL_STACK,
+  IPV6_ONLY,
+  oneAddress,
+  type World,
+} from "../scenarios/world-fake.ts";
 import { MAX_WRITES } from "./write-limit.ts";
 
 const IP = "10.0.0.1";
@@ -403,6 +409,62 @@ test("a waiting Service shares the address as soon as its port is free", async (
   world.change("a", ({ spec }) => Object.assign(spec, sharing(81).spec));
   await world.settle(2_000);
   expect(world.ip("b")).toBe(IP);
+});
+
+describe("a new Service", () => {
+  test.each<[string, (world: World) => void]>([
+    ["a port is freed", (world) => world.change("a", ({ spec }) => (spec.ports = [{ port: 81 }]))],
+    ["a pool grows", (world) => world.pool("p", ["10.0.0.1-10.0.0.2"])],
+    ["an IP is freed", (world) => world.drop("a")],
+  ])("comes after a waiting one whose writes hang, if %s", async (_, step) => {
+    for (const afterMs of [0, 1_000, 1_100]) {
+      const world = oneAddress();
+      world.service("a", sharing(80));
+      await world.lead();
+      await world.settle(5_000);
+      const patch = world.client.patch.bind(world.client);
+      const resumed = Promise.withResolvers<void>();
+      world.client.patch = async (type, name, ...rest) => {
+        if (name.name === "waiting") await resumed.promise;
+        return patch(type, name, ...rest);
+      };
+      world.service("waiting", sharing(80));
+      await world.settle(5_000);
+
+      step(world);
+      await world.settle(afterMs);
+      world.service("new", sharing(80));
+      await world.settle(2_000);
+      resumed.resolve();
+      await world.settle(2_000);
+      expect([world.condition("waiting"), world.ip("new")]).toEqual(["True Assigned", undefined]);
+    }
+  });
+
+  test("isn't held up by waiting ones that can't take what is free", async () => {
+    const world = oneAddress("a");
+    world.pool("p", ["10.0.0.1-10.0.0.2"]);
+    world.service("b");
+    world.service("lost", { annotations: { "metallb.io/address-pool": "none" } });
+    world.service("dual", { spec: { ...DUAL_STACK, ipFamilyPolicy: "RequireDualStack" } });
+    await world.lead();
+    world.drop("b");
+    world.service("new");
+    await world.settle(0);
+    expect(world.ip("new")).toBe("10.0.0.2");
+  });
+});
+
+test("a Service that has its requested IP waits for its second one like any other", async () => {
+  const world = oneAddress();
+  world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
+  for (const name of ["holder", "older"]) world.service(name, { spec: IPV6_ONLY });
+  await world.lead();
+  world.service("dual", { spec: { ...DUAL_STACK, loadBalancerIP: IP } });
+  await world.settle();
+  world.drop("holder");
+  await world.settle();
+  expect([world.ip("older"), world.ip("dual")]).toEqual(["fd00::1", IP]);
 });
 
 test.each<[string, (world: World) => unknown]>([

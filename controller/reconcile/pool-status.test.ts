@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Pool } from "../../lib/config/config.ts";
 import { parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
+import { allocate } from "../allocator/allocator-fake.ts";
 import { Allocator } from "../allocator/allocator.ts";
 import { poolStatusPatch } from "./pool-status.ts";
 
@@ -80,15 +81,13 @@ describe("a pool's status", () => {
     );
     // The difference is exactly one, also in large numbers.
     const family = addresses.some((address) => address.includes(":")) ? "IPv6" : "IPv4";
-    expect(
-      allocator.allocate({
-        service: "n/a",
-        families: [family],
-        oneIsEnough: false,
-        addresses: [],
-        admits: () => true,
-      }).kind,
-    ).toBe("assigned");
+    allocate(allocator, {
+      service: "n/a",
+      families: [family],
+      oneIsEnough: false,
+      addresses: [],
+      admits: () => true,
+    });
     const less = String(BigInt(family === "IPv6" ? ipv6 : ipv4) - 1n);
     expect(shown()).toContain(
       family === "IPv6"

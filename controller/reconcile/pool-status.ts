@@ -41,13 +41,13 @@ export function poolStatusPatch(
   const current: CurrentStatus =
     typeof object.status === "object" && object.status !== null ? object.status : {};
   const name = object.metadata.name;
-  const ipv4 = view.allocator.count(name, "IPv4");
-  const ipv6 = view.allocator.count(name, "IPv6");
+  const ipv4 = view.allocator.pools.count(name, "IPv4");
+  const ipv6 = view.allocator.pools.count(name, "IPv6");
   const counters = {
-    assignedIPv4: ipv4?.inUse ?? 0n,
-    assignedIPv6: ipv6?.inUse ?? 0n,
-    availableIPv4: ipv4?.available ?? 0n,
-    availableIPv6: ipv6?.available ?? 0n,
+    assignedIPv4: ipv4.inUse,
+    assignedIPv6: ipv6.inUse,
+    availableIPv4: ipv4.available,
+    availableIPv6: ipv6.available,
   } as const;
   // The cache holds the counters as JSON numbers, so counters beyond 2^53 are compared after
   // rounding.
@@ -76,7 +76,7 @@ function conditionFor(object: CustomResource, view: PoolView): NewCondition {
     return { ...base, status: "True", reason: "Accepted", message: "Herald uses this pool" };
   }
   const problems = own.map(({ path, message }) => `${path}: ${message}`).join("; ");
-  const effect = effectOf(own, view.allocator.pools.get(name));
+  const effect = effectOf(own, view.allocator.pools.byName.get(name));
   const message = clipMessage(`${problems}. ${effect}`);
   return { ...base, status: "False", reason: "ConfigurationError", message };
 }

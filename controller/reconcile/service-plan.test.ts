@@ -1,10 +1,10 @@
 /** The events and the patch of one Service. controller/scenarios/ tests which addresses it gets. */
 import { expect, test } from "vitest";
 import type { Service } from "../../lib/kube/objects.ts";
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { Allocator } from "../allocator/allocator.ts";
 import { ANNOTATION, DUAL_STACK, oneAddress } from "../scenarios/world-fake.ts";
-import { planService } from "./service-plan.ts";
+import { decideService, planService } from "./service-plan.ts";
+import { readServiceRequest } from "./service-request.ts";
 import { forAnyVersion } from "./service-status.ts";
 
 test("an event names the second address of a Service when it arrives", async () => {
@@ -80,26 +80,11 @@ test("the removal of an intruder's address can't hit a new Service of the same n
   expect(patch.metadata).toEqual({ uid: "old", annotations });
 });
 
-function plan(service: Service, allocator = new Allocator()): ReturnType<typeof planService> {
-  return planService(service, {
-    allocator,
-    lbClass: undefined,
-    now: "",
-    namespaceLabels: {},
-    isInGracePeriod: false,
-  });
+function plan(service: Service): ReturnType<typeof planService> {
+  const context = { allocator: new Allocator(), now: "" };
+  const decision = decideService(service, readServiceRequest(service, undefined, {}), context);
+  return planService(service, decision, context);
 }
-
-test.each(["LoadBalancer", "ClusterIP"] as const)(
-  "no other Service gets an address until it has left the status of a %s",
-  (type) => {
-    const world = oneAddress();
-    world.service("a", { spec: { type }, ingress: ["10.0.0.1"] });
-    const allocator = new Allocator();
-    plan(world.get("a"), allocator);
-    expect(allocator.occupantsOf(parseIpAddress("10.0.0.1"))).toEqual(["default/a"]);
-  },
-);
 
 test("a Service of another class gets no patch and no event", () => {
   const spec = { type: "LoadBalancer", loadBalancerClass: "other" } as const;

@@ -1,19 +1,38 @@
-/** Everything that uses or wants addresses, and the order in which free ones are assigned. */
+/** The state of the allocator: everything that has, uses, or wants addresses. */
+import type { Pool } from "../../lib/config/config.ts";
 import { compareIpAddresses, type IpAddress } from "../../lib/net/ip-address.ts";
+import { AddressIndex } from "./address-index.ts";
+import type { Holding } from "./allocation.ts";
 import { Avoided } from "./avoided.ts";
 import { Occupancy } from "./occupancy.ts";
-import { OtherUses } from "./other-uses.ts";
 import type { PoolRange } from "./pool-range.ts";
-import { Requested } from "./requested.ts";
+import { PoolSet } from "./pool-set.ts";
 
-export class AddressUses {
-  readonly occupancy = new Occupancy();
-  readonly requested = new Requested();
-  readonly others = new OtherUses();
+/** Only `Allocator` changes it. */
+export class Ledger {
+  pools = new PoolSet(new Map());
+  /** By Service. */
+  readonly holdings = new Map<string, Holding>();
+  /** The Services whose addresses are no longer in any pool. They will need new ones. */
+  readonly orphans = new Set<string>();
+  readonly occupancy: Occupancy;
+  /** `requested` and `elsewhere` of `Uses`. */
+  readonly requested = new AddressIndex();
+  readonly others = new AddressIndex();
   readonly avoided = new Avoided();
 
+  constructor(onChange: (address: IpAddress) => void) {
+    this.occupancy = new Occupancy(onChange);
+  }
+
+  /** How many Services may need an address of this pool, because theirs is in no pool any more. */
+  orphansFor({ name, autoAssign, serviceAllocation }: Pool): number {
+    if (autoAssign && serviceAllocation === undefined) return this.orphans.size;
+    return [...this.orphans].filter((service) => this.holdings.get(service)?.pool === name).length;
+  }
+
   /** A Service or Node that uses the address, other than `service` and the address's holders. */
-  otherUserOf(address: IpAddress, service: string | undefined): string | undefined {
+  otherUserOf(address: IpAddress, service: string): string | undefined {
     return this.others
       .usersOf(address)
       .find((user) => user !== service && !this.occupancy.on(address).isHeldBy(user));
@@ -22,7 +41,7 @@ export class AddressUses {
   /**
    * The lowest address that no other Service uses or requests, from the first range that has one.
    * If there is none, the result is an address that another Service only requests, and as a last
-   * resort an external IP or a Node's address. An avoided address is never returned.
+   * resort one that is used elsewhere. An avoided address is never returned.
    */
   firstFree(ranges: readonly PoolRange[], service: string): IpAddress | undefined {
     const { occupancy, requested, others, avoided } = this;

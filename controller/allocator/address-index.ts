@@ -1,11 +1,8 @@
-/**
- * Addresses that the cluster uses although Herald didn't assign them: the `externalIPs` of
- * Services, and the addresses in the status of Nodes. Automatic assignment takes them last.
- */
+/** The addresses of each user, and the users of each address. */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 
 /** A user is a Service ("namespace/name"), or a Node (its name, which has no slash). */
-export class OtherUses {
+export class AddressIndex {
   readonly #byUser = new Map<string, readonly IpAddress[]>();
   readonly #byAddress = new Map<string, Set<string>>();
 
