@@ -83,6 +83,46 @@ describe.each([
   );
 });
 
+describe("an IP that a Service of another class shows", () => {
+  const gateway = { spec: { loadBalancerClass: "example.com/other" }, ingress: ["10.0.0.1"] };
+  const requests = { spec: { loadBalancerIP: "10.0.0.1" } };
+
+  test("is assigned last, with a warning that names the Service", async () => {
+    const world = withPool();
+    await world.lead();
+    world.service("gateway", gateway);
+    for (const name of ["first", "last"]) world.service(name);
+    await world.settle();
+    expect([world.ip("first"), world.ip("last")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+    expect(world.events("last").at(-1)).toMatch(/^AddressUsedElsewhere: .*default\/gateway/);
+  });
+
+  test("goes to a Service that requests it, and stays there after a restart", async () => {
+    const world = withPool();
+    const controller = await world.lead();
+    world.service("gateway", gateway);
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    await world.settle();
+    world.service("shop", requests);
+    await world.settle();
+    await controller.stop();
+    await world.lead();
+    await world.settle(60_000);
+    expect(world.ip("shop")).toBe("10.0.0.1");
+  });
+
+  test("is reserved while it's there, if a starting controller finds it unused", async () => {
+    const world = withPool();
+    world.service("gateway", gateway);
+    world.service("shop", requests);
+    await world.lead();
+    expect(world.condition("shop")).toBe("False AddressInUse");
+    world.change("gateway", (service) => (service.status = {}));
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.1");
+  });
+});
+
 test("a Service is also warned if a Node has its second IP", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);

@@ -141,11 +141,13 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.patches).toBe(1);
   });
 
-  test("is false for as long as another Service has the IP and port in externalIPs", async () => {
+  test.each([
+    service("gateway", undefined, { type: "ClusterIP", externalIPs: ["10.0.0.1"] }),
+    service("gateway", "10.0.0.1", { loadBalancerClass: "other" }),
+  ])("is false for as long as another Service has the IP and port: %#", async (gateway) => {
     const { client } = await begin();
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await fixture.pass(2 * SETTLE_MS);
-    const gateway = service("gateway", undefined, { type: "ClusterIP", externalIPs: ["10.0.0.1"] });
     client.put(services, gateway);
     await fixture.pass(2 * SETTLE_MS);
     expect(fixture.condition).toMatch(/^False ExternalIpConflict: Service default\/gateway has/);

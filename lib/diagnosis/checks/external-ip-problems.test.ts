@@ -32,6 +32,19 @@ test("names the annotation for an external IP of a pool that nothing announces",
 });
 
 test.each([
+  [
+    "10.0.0.1",
+    ["error ExternalIpConflict Service/web", "warning OtherLoadBalancerClass Service/gateway"],
+  ],
+  ["10.0.0.2", ["warning OtherLoadBalancerClass Service/gateway"]],
+  ["192.0.2.1", []],
+])("if a Service of another class shows %s, the problems are %j", (ip, expected) => {
+  const gateway = service("gateway", ip, { loadBalancerClass: "example.com/gateway" });
+  delete gateway.metadata.annotations;
+  expect(problemsOf({ services: [service("web", "10.0.0.1"), gateway] })).toEqual(expected);
+});
+
+test.each([
   ["another port of a VIP", withGateway("10.0.0.1", { ports: [{ port: 80, protocol: "UDP" }] })],
   ["an IP outside the pools", withGateway("192.0.2.1")],
   ["a headless Service", withGateway("10.0.0.1", { clusterIP: "None" })],

@@ -104,7 +104,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     sessions,
     speakers,
     speakerStatuses: snapshot.speakerStatuses,
-    externalIpUsers: externalIpUsers(snapshot.services),
+    externalIpUsers: externalIpUsers(snapshot.services, speakers.settings.loadBalancerClass),
     localSharers: localSharersOf(snapshot.services, snapshot.bgpStatuses),
   });
   const services = entriesOf(snapshot, cluster, leaders);
