@@ -180,7 +180,8 @@ describe.skipIf(process.getuid?.() !== 0)("needs root: from an empty directory",
   ])("%s starts with the bytecode that Node.js ships", async (program, event) => {
     const output = await outputUntil(event, program, ["--log-level=debug"]);
     const count = (word: string): number => output.split(`is ${word}`).length - 1;
-    expect(count("rejected")).toBeLessThan(count("accepted") / 4);
+    expect(count("accepted")).toBeGreaterThan(50);
+    expect(count("rejected")).toBeLessThan(10);
   });
 
   test("the packet thread finds the library for Go's regular expressions", async () => {
