@@ -59,6 +59,7 @@ async function assertLikeRestart(steps: readonly Step[]): Promise<void> {
     await EVENTS[event]?.(cluster, node, isOn);
     await cluster.clock.advance(pauseMs);
   }
+  await cluster.clock.advance(3_000);
   // The longest pause between two passes. To wait through it would take thousands of timers.
   cluster.clock.stall(300_000);
   await cluster.clock.advance(3_000);

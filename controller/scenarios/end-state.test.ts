@@ -171,7 +171,7 @@ function announcementsIn({ api, threads, router }: Cluster): unknown {
     routes: router.connections
       .map(({ target, open, routes, attributes }) => {
         const paths = [...routes].sort().map((prefix) => `${prefix} ${attributes.get(prefix)}`);
-        return [target.address, open?.identifier, open?.holdTimeSeconds, ...paths].join(" ");
+        return [target.address, target.port, open?.identifier, ...paths].join(" ");
       })
       .sort(),
     statuses: Object.fromEntries(

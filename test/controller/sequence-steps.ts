@@ -316,7 +316,8 @@ const peer = fc.constantFrom(1, 2).chain((router) =>
       peerASN: fc.constant(64_513),
       peerAddress: fc.constant(`172.20.0.${router}`),
       // The fake router sends no keepalives.
-      holdTime: fc.constantFrom("1h", "2h"),
+      holdTime: fc.constant("0s"),
+      peerPort: sometimes(1179),
       nodeSelectors,
     }),
   }),
