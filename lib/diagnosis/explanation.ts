@@ -1,4 +1,5 @@
 /** The parts of a diagnosis: a reason for programs, and sentences for people. */
+import type { ShellCommand } from "../shell-command.ts";
 
 /** What is wrong, in words. */
 export interface Explanation {
@@ -13,5 +14,5 @@ export interface Explanation {
    * the user has asked for. If there are several fixes, `nextStep` names them all, and there is no
    * command that applies one of them.
    */
-  readonly command?: string;
+  readonly command?: ShellCommand;
 }

@@ -4,17 +4,24 @@ import { nonEmpty } from "../non-empty.ts";
 import { CONTROLLER_STATE } from "./contested-services.ts";
 import { fieldsOf, textOf } from "./parse-statuses.ts";
 
-/** Each is undefined if its flag isn't set, or if no controller has reported it. */
+/** Each is undefined if its flag isn't set. */
 export interface ControllerSettings {
   readonly loadBalancerClass: string | undefined;
   /** The Helm chart's warnings about its values, separated by empty lines. */
   readonly chartWarnings: string | undefined;
 }
 
-/** @param states all ConfigurationStates */
-export function controllerSettingsOf(states: readonly CustomResource[]): ControllerSettings {
+/**
+ * Undefined if no controller has reported.
+ *
+ * @param states all ConfigurationStates
+ */
+export function controllerSettingsOf(
+  states: readonly CustomResource[],
+): ControllerSettings | undefined {
   const state = states.find(({ metadata }) => metadata.name === CONTROLLER_STATE);
-  const { loadBalancerClass, chartWarnings } = fieldsOf(fieldsOf(state?.status)["settings"]);
+  if (state?.status === undefined) return undefined;
+  const { loadBalancerClass, chartWarnings } = fieldsOf(fieldsOf(state.status)["settings"]);
   return {
     loadBalancerClass: nonEmpty(textOf(loadBalancerClass)),
     chartWarnings: nonEmpty(textOf(chartWarnings)),

@@ -2,6 +2,7 @@
 
 import { ANNOTATIONS_READ, PREFERRED_NODE, unknownAnnotation } from "../../config/annotations.ts";
 import { namespacedNameOf, type ObjectMeta } from "../../kube/objects.ts";
+import { shell } from "../../shell-command.ts";
 import type { Explanation } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -13,7 +14,7 @@ export function annotationProblems({ snapshot: { services, nodes } }: ClusterVie
   return services.flatMap(({ metadata }) => {
     const { namespace, name } = namespacedNameOf(metadata);
     const subject = { kind: "Service", namespace, name };
-    const command = `kubectl edit service ${name} --namespace ${namespace}`;
+    const command = shell`kubectl edit service ${name} --namespace ${namespace}`;
     return [...mistakesIn(metadata, nodeNames)].map((mistake): Problem => ({
       severity: "warning",
       subject,

@@ -1,5 +1,6 @@
 /** Errors in Herald's custom resources. */
 
+import { shell } from "../../shell-command.ts";
 import { fieldsOf, textOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -19,7 +20,7 @@ export function configurationProblems({
         reason: "ConfigurationError",
         message: `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${EFFECT}`,
         nextStep: "Correct the resource.",
-        command: `kubectl edit ${kind.toLowerCase()} ${name} --namespace ${namespace}`,
+        command: shell`kubectl edit ${kind.toLowerCase()} ${name} --namespace ${namespace}`,
       };
     });
   }
@@ -38,7 +39,7 @@ export function configurationProblems({
         nextStep:
           "Correct the resource that this message names. " +
           "If it names Services, add their addresses to a pool again.",
-        command: `kubectl describe configurationstates --namespace ${namespace}`,
+        command: shell`kubectl describe configurationstates --namespace ${namespace}`,
       },
     ];
   });

@@ -1,5 +1,6 @@
 /** Services that were deleted, but stay because of a finalizer. Herald sets none. */
 import { namespacedNameOf } from "../../kube/objects.ts";
+import { shell } from "../../shell-command.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
@@ -23,7 +24,7 @@ export function deletionProblems({ snapshot, services }: ClusterView): Problem[]
           "If metadata.finalizers has service.kubernetes.io/load-balancer-cleanup from a load " +
           "balancer that no longer runs, such as k3s's ServiceLB, remove that entry. " +
           "For any other finalizer, check the controller that set it.",
-        command: `kubectl edit service ${name} --namespace ${namespace}`,
+        command: shell`kubectl edit service ${name} --namespace ${namespace}`,
       },
     ];
   });

@@ -1,5 +1,6 @@
 /** Nodes that the speakers report as down or unreachable. */
 
+import { shell } from "../../shell-command.ts";
 import type { Problem } from "../problem.ts";
 import { CHOOSE_FAILOVER_TIME, describeStaleRoutes } from "../reachability/stale-routes.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
@@ -23,7 +24,7 @@ function aboutUnreachableNode(name: string): Problem {
     nextStep:
       "Check the routes and firewalls between the nodes. " +
       "If the node is at another site, run no speaker there.",
-    command: `kubectl get node ${name} --output wide`,
+    command: shell`kubectl get node ${name} --output wide`,
   };
 }
 
@@ -53,7 +54,7 @@ function aboutDownNodes(view: ClusterView, services: readonly ServiceReport[]): 
         `Check the power and the network of the ${isOne ? "node" : "nodes"}.` +
         (isMajority && affected.length > 0 ? ` ${NO_MARKS}` : "") +
         (isRouted ? ` ${CHOOSE_FAILOVER_TIME}` : ""),
-      command: isOne ? `kubectl describe node ${names}` : "kubectl get nodes",
+      command: isOne ? shell`kubectl describe node ${names}` : shell`kubectl get nodes`,
     },
   ];
 }

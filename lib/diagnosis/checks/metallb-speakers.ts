@@ -4,6 +4,7 @@
  */
 import { isMetalLbController, isMetalLbSpeaker } from "../../kube/metallb-pods.ts";
 import type { Pod } from "../../kube/objects.ts";
+import { shell } from "../../shell-command.ts";
 import { isReady, podsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
 
@@ -27,7 +28,7 @@ export function metalLbSpeakersProblem(
     severity: "warning",
     subject: { kind: "DaemonSet", namespace, name },
     reason: "MetalLBSpeakersRun",
-    command: `kubectl get pods --namespace ${namespace} --output wide`,
+    command: shell`kubectl get pods --namespace ${namespace} --output wide`,
   } as const;
   // On the way back to MetalLB, Herald's speakers are the ones to delete.
   if (pods.filter(isMetalLbController).some(isActive)) {
@@ -57,7 +58,7 @@ export function metalLbSpeakersProblem(
     nextStep:
       "If you are switching step by step, continue with docs/guides/migrate-step-by-step.md. " +
       "Otherwise, delete MetalLB's DaemonSet to finish the switch.",
-    command: `kubectl delete daemonset ${name} --namespace ${namespace}`,
+    command: shell`kubectl delete daemonset ${name} --namespace ${namespace}`,
   };
 }
 

@@ -1,4 +1,6 @@
 /** What speakers report about their nodes, and other programs that write the status of Services. */
+import { splitKey } from "../../kube/objects.ts";
+import { shell } from "../../shell-command.ts";
 import {
   CONTESTED_MS,
   type ContestedService,
@@ -9,7 +11,6 @@ import { describeFirewallProblem } from "../../status/firewall-problems.ts";
 import { describeUnreachable } from "../../status/network-faults.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
-import { named } from "../reachability/service-state.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export function networkProblems(view: ClusterView): Problem[] {
@@ -43,11 +44,12 @@ function contestedServices({ snapshot, services }: ClusterView): Problem[] {
 }
 
 function aboutContested({ service: key, reason }: ContestedService): Problem {
-  const { namespace, name, service } = named({ key });
+  const { namespace, name } = splitKey(key);
   return {
     severity: reason === "StatusContested" ? "error" : "warning",
     subject: { kind: "Service", namespace, name },
     ...CONTESTS[reason],
-    command: `kubectl get service ${service} --output yaml --show-managed-fields`,
+    command: shell`kubectl get service ${name} --namespace ${namespace}
+      --output yaml --show-managed-fields`,
   };
 }

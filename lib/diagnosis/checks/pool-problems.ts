@@ -5,6 +5,7 @@
 
 import { matchesAny } from "../../config/label-selector.ts";
 import { isUsableForLayer2 } from "../../placement/eligibility.ts";
+import { shell } from "../../shell-command.ts";
 import { describePoolWarning } from "../../status/network-faults.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { SpeakerReports } from "../cluster/speaker-reports.ts";
@@ -25,7 +26,7 @@ export function poolProblems(
   if (pools.length === 0) return [withoutPools(namespace)];
   return pools.flatMap((pool): Problem[] => {
     const subject = { kind: "IPAddressPool", namespace, name: pool.name };
-    const edit = `kubectl edit ipaddresspool ${pool.name} --namespace ${namespace}`;
+    const edit = shell`kubectl edit ipaddresspool ${pool.name} --namespace ${namespace}`;
     const problems: Problem[] = [];
     // A pool without autoAssign often has exactly one address for each Service that it's meant for,
     // so it may be full on purpose.

@@ -16,6 +16,7 @@ import {
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explainCluster } from "../summary/cluster-report.ts";
 import { problemsOf } from "../summary/report-fake.ts";
+import { viewOf } from "../view/cluster-view.ts";
 
 const MAC = "02:00:00:00:00:09";
 
@@ -388,7 +389,7 @@ describe("problems", () => {
         ({ state }) => state,
       ),
     ).toEqual(["reachable"]);
-    // Without speakers, the controllers show the class.
+    // Once a controller has reported, its class counts.
     expect(
       problemsOf({
         services,
@@ -400,4 +401,19 @@ describe("problems", () => {
       }),
     ).toEqual(["error NoSpeaker Nodes/node1, node2, and node3", "error NoSpeaker Service/web"]);
   });
+});
+
+test("one node's report doesn't decide the settings of the cluster", () => {
+  const lie = { loadBalancerClass: "x", connectionDraining: true, answerPing: true };
+  const snapshot = snapshotWith({
+    speakerStatuses: [runsWith("node1", { ...lie, failback: "rank" }), runsWith("node2", {})],
+  });
+  const { speakers } = viewOf(snapshot).cluster.parts;
+  expect(speakers).toEqual(viewOf(snapshotWith()).cluster.parts.speakers);
+  expect(
+    problemsOf({
+      speakerStatuses: [runsWith("node1", lie)],
+      configurationStates: [resource("controller", {}, { result: "Valid" })],
+    }),
+  ).toEqual(["warning SpeakerClassDiffers Node/node1"]);
 });

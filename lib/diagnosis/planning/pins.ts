@@ -1,6 +1,7 @@
 /** Services that the annotation metallb.io/preferred-node pins to a node. */
 import { PREFERRED_NODE } from "../../config/annotations.ts";
 import { splitKey } from "../../kube/objects.ts";
+import { shell, type ShellCommand } from "../../shell-command.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface Pin {
@@ -25,9 +26,9 @@ export function pinsOf(key: string, { table, services, cluster }: ClusterView): 
 }
 
 /** @param key "namespace/name" */
-export function unpinCommand(key: string): string {
+export function unpinCommand(key: string): ShellCommand {
   const { namespace, name } = splitKey(key);
-  return `kubectl annotate service ${name} --namespace ${namespace} ${PREFERRED_NODE}-`;
+  return shell`kubectl annotate service ${name} --namespace ${namespace} ${PREFERRED_NODE}-`;
 }
 
 /** Why the leader keeps these addresses if one of them is its own. Undefined otherwise. */

@@ -3,6 +3,7 @@
  * problem.
  */
 import { isNotReady } from "../../placement/object-info.ts";
+import { shell, type ShellCommand } from "../../shell-command.ts";
 import { isReady, podsOf } from "../../status/herald-pods.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 
@@ -10,7 +11,7 @@ export interface SingleNodeControllers {
   readonly node: string;
   readonly message: string;
   readonly nextStep: string;
-  readonly command: string;
+  readonly command: ShellCommand;
 }
 
 /** Undefined unless several replicas are ready, all on one node, and another node takes pods. */
@@ -33,6 +34,6 @@ export function singleNodeControllersOf({
     nextStep:
       "Delete one replica. Its replacement prefers another node, " +
       "if the controller's nodeSelector, affinity, and tolerations allow one.",
-    command: `kubectl delete pod ${first.metadata.name} --namespace ${namespace}`,
+    command: shell`kubectl delete pod ${first.metadata.name} --namespace ${namespace}`,
   };
 }

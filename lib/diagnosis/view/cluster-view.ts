@@ -128,8 +128,8 @@ function livenessOf(
   snapshot: Snapshot,
 ): Pick<ClusterParts, "speakers" | "notReady"> &
   Pick<ClusterView, "downNodes" | "unreachableNodes"> {
-  const { loadBalancerClass } = controllerSettingsOf(snapshot.configurationStates);
-  const speakers = speakersOf(snapshot.pods, snapshot.speakerStatuses, loadBalancerClass);
+  const controller = controllerSettingsOf(snapshot.configurationStates);
+  const speakers = speakersOf(snapshot.pods, snapshot.speakerStatuses, controller);
   const refuted = refutedReportsOf(snapshot.configurationStates);
   const reports = reportsOf(snapshot.speakerStatuses, refuted);
   const voted = downNodesOf(reports, speakers.ready);

@@ -1,6 +1,7 @@
 /** The details of the two ends of a BGP session: a node, and a router. */
 import type { JSX } from "preact";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import { shell } from "../../../../lib/shell-command.ts";
 import type { SessionStatus } from "../../../../lib/status/parse-statuses.ts";
 import type { MapNode, PageReport } from "../../model/page-report.ts";
 import { PROTOCOL_NAMES, vipsByNode } from "../../model/placement.ts";
@@ -61,7 +62,7 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
         ))}
       </ul>
       {more}
-      {!node.isDown && <Command text={`kubectl herald simulate drain ${name}`} />}
+      {!node.isDown && <Command text={shell`kubectl herald simulate drain ${name}`} />}
     </>
   );
 }

@@ -1,6 +1,7 @@
 /** A Service's path from the router to its pods, and why it takes this path. */
 import type { ComponentChildren, JSX } from "preact";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import { shell } from "../../../../lib/shell-command.ts";
 import type { MapService, PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import { anchorOf, uplinksOf } from "../../model/wiring.ts";
@@ -17,7 +18,7 @@ interface PanelProps {
 
 export function ServicePanel(props: PanelProps): JSX.Element {
   const { service, details } = props;
-  const [namespace, name] = service.name.split("/");
+  const [namespace = "", name = ""] = service.name.split("/");
   // Leave out the summary if a problem above the panel says the same.
   const isExplained = details.problems.some(({ message }) => message === details.summary);
   const [events, more] = useFirst(details.history.toReversed(), 3);
@@ -47,7 +48,7 @@ export function ServicePanel(props: PanelProps): JSX.Element {
         ))}
       </ul>
       {more}
-      <Command text={`kubectl herald explain ${name} -n ${namespace}`} />
+      <Command text={shell`kubectl herald explain ${name} -n ${namespace}`} />
     </>
   );
 }

@@ -1,0 +1,36 @@
+/** Builds the commands that Herald prints. People paste them, and others choose their values. */
+
+declare const isSafe: unique symbol;
+
+/** One line for a shell. Only `shell` makes one. */
+export type ShellCommand = string & { readonly [isSafe]: true };
+
+type Word = string | number;
+
+/** A word that no shell changes. */
+const PLAIN = /^\w[\w=:,./-]*$/;
+/**
+ * What quotes don't make harmless: a program takes a leading dash for an option, a terminal acts on
+ * control characters, and shells disagree about quotes and backslashes. No valid name has any.
+ */
+const UNSAFE = /^-|\\.?|'|[^ -~]/g;
+
+/**
+ * A template tag that makes each value one word, and a list one word for each entry. Put no quotes
+ * around a value. Unsafe characters become "?", and a line break in the template becomes a space.
+ */
+export function shell(
+  template: TemplateStringsArray,
+  ...values: readonly (Word | readonly Word[])[]
+): ShellCommand {
+  const parts = template.map((part, index) => {
+    const words = [values[index] ?? []].flat().map(quoted);
+    return part.replaceAll(/\n */g, " ") + words.join(" ");
+  });
+  return parts.join("") as ShellCommand;
+}
+
+function quoted(word: Word): string {
+  const text = String(word).replaceAll(UNSAFE, "?");
+  return PLAIN.test(text) ? text : `'${text}'`;
+}
