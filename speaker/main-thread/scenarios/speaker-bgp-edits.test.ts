@@ -73,20 +73,28 @@ test("without its sourceAddress, a session moves to the one that the kernel choo
 });
 
 test.each([
-  ["edited", () => edit({ routerID: "0.0.0.8" })],
-  ["deleted", () => cluster.api.remove(bgpPeers, { name: "router", namespace })],
-])("after a BGPPeer was %s, nodes give FRR time to delete its neighbor", async (_, change) => {
+  ["edited", () => edit({ routerID: "0.0.0.8" }), 0],
+  ["deleted", () => cluster.api.remove(bgpPeers, { name: "router", namespace }), 2],
+])("after a BGPPeer was %s, nodes wait until FRR is ready", async (_, change, notifications) => {
   const { router, clock } = cluster;
   const closing = Promise.withResolvers<void>();
   router.closing = closing.promise;
   await change();
   await clock.advance(1_000);
   await edit({ routerID: "0.0.0.9" });
+  expect([router.connections, router.notifications]).toEqual([[], notifications]);
   closing.resolve();
+  // Only a NOTIFICATION needs a pause.
   await clock.advance(90);
-  expect(router.connections).toEqual([]);
+  expect(router.connections).toHaveLength(2 - notifications);
   await clock.advance(20);
   expect(router.connections).toMatchObject([{ open: { identifier: 9 } }, {}]);
+});
+
+test("the router drops the routes at once if the new session has other ends", async () => {
+  await edit({ enableGracefulRestart: true });
+  await edit({ enableGracefulRestart: true, sourceAddress: "172.20.0.99" });
+  expect(cluster.router.notifications).toBe(2);
 });
 
 test("nodes don't wait for a dead router when you name another one", async () => {
@@ -98,6 +106,13 @@ test("nodes don't wait for a dead router when you name another one", async () =>
 test("a reset doesn't last until the node has read all its sockets", async () => {
   await edit({ holdTime: "9s" }, 150);
   expect(cluster.router.connections[0]?.target.wasOwn).toBe(true);
+});
+
+test("nodes return at once if FRR's former BFD session ends the new session", async () => {
+  await edit({ holdTime: "9s" }, 150);
+  for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
+  await cluster.clock.advance(50);
+  expect(cluster.router.connections).toHaveLength(2);
 });
 
 test("a router that refuses right after a reset doesn't cost the connectTime", async () => {
