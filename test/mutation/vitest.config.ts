@@ -9,6 +9,10 @@ const ASSIGNMENT = ["allocator", "assignment", "reconcile", "scenarios"].map(
   (name) => `controller/${name}`,
 );
 const directories = ASSIGNMENT.includes(directory) ? ASSIGNMENT : [directory];
+/** Most tests of the main thread's parts run a whole speaker. */
+const SPEAKERS = directory.startsWith("speaker/main-thread/")
+  ? ["speaker/main-thread/{speaker,scenarios/*}.test.ts"]
+  : [];
 
 /** A run ends at its first failure, and one file often fails for many neighboring mutants. */
 class FailedThenShortestFirst extends BaseSequencer {
@@ -23,7 +27,7 @@ class FailedThenShortestFirst extends BaseSequencer {
 
 const config = defineConfig({
   test: {
-    include: directories.map((each) => `${each}/**/*.test.ts`),
+    include: [...directories.map((each) => `${each}/**/*.test.ts`), ...SPEAKERS],
     // These property tests would add ten seconds to each mutant that survives.
     exclude: ["controller/scenarios/{change-steps,end-state,sequences}.test.ts"],
     setupFiles: ["test/seed-setup.ts"],
