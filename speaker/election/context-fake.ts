@@ -2,7 +2,8 @@
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Candidate } from "../../lib/placement/eligibility.ts";
-import type { NetworkInterface } from "../layer2/network-interface.ts";
+import type { NetworkInterface, OwnAddress } from "../layer2/network-interface.ts";
+import { type MacAddress, parseMacAddress } from "../wire/mac-address.ts";
 import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
 import { Membership, type MembershipEvents } from "./membership/membership.ts";
@@ -44,9 +45,22 @@ export function addressOf(node: string): string {
   return `10.0.0.${node.charCodeAt(0) - "a".charCodeAt(0) + 1}`;
 }
 
+/** Node "a" has 02:00:00:00:00:61, and so on. */
+export function macOf(node: string): MacAddress {
+  return parseMacAddress(`02:00:00:00:00:${node.charCodeAt(0).toString(16)}`);
+}
+
+/** @param cidrs such as "10.0.0.1/24" */
+export function addressesOf(...cidrs: readonly string[]): OwnAddress[] {
+  return cidrs.map((cidr) => {
+    const [address = "", length] = cidr.split("/");
+    return { address, prefixLength: Number(length) };
+  });
+}
+
 export function linkOf(node: string, address = addressOf(node)): NetworkInterface {
   const addresses = [{ address, prefixLength: 24 }];
-  return { name: "eth0", index: 2, mac: `mac-${node}`, usable: true, addresses };
+  return { name: "eth0", index: 2, mac: macOf(node), usable: true, addresses };
 }
 
 /** A healthy node. */

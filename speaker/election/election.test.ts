@@ -1,7 +1,7 @@
 /** The nodes rank in alphabetical order. In a settled cluster, "a" leads, and it's 3,000 ms. */
 import { describe, expect, test } from "vitest";
 import { FakeCluster } from "./cluster-fake.ts";
-import { addressOf, linkOf, rowOf, VIP } from "./context-fake.ts";
+import { addressOf, linkOf, rowOf, VIP, macOf } from "./context-fake.ts";
 import type { ElectionInput } from "./election-protocol.ts";
 import { Envelopes } from "./messages/envelope.ts";
 
@@ -48,7 +48,7 @@ describe("a speaker that starts", () => {
     const cluster = FakeCluster.settled("abc");
     const proxies = (): unknown[] => ["b", "c"].map((n) => cluster.election(n).proxyMac(VIP, 2));
     end(cluster).runUntil(4_500);
-    expect(proxies()).toEqual(["mac-a", undefined]);
+    expect(proxies()).toEqual([macOf("a"), undefined]);
     cluster.start("a").runUntil(9_000);
     expect(cluster.moves()).toEqual(["5500 a leads Resumed"]);
     expect(proxies()).toEqual([undefined, undefined]);

@@ -10,6 +10,7 @@ import type {
   LostReason,
 } from "../election/election-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
+import { type MacAddress, parseMacAddress } from "../wire/mac-address.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";
 
 /** An elector that only decides who leads. Its answers and announcements follow from that. */
@@ -33,7 +34,7 @@ export abstract class FakeElector implements Elector {
     return outputs;
   }
 
-  proxyMac(_address: string): string | undefined {
+  proxyMac(_address: string): MacAddress | undefined {
     return undefined;
   }
 
@@ -74,8 +75,9 @@ export class ScriptedElector extends FakeElector {
     return this.deadline;
   }
 
-  override proxyMac(address: string): string | undefined {
-    return this.proxied.get(address);
+  override proxyMac(address: string): MacAddress | undefined {
+    const mac = this.proxied.get(address);
+    return mac === undefined ? undefined : parseMacAddress(mac);
   }
 }
 

@@ -53,6 +53,12 @@ interface OpenSocket {
   closeAt: Instant;
 }
 
+interface PendingCheck extends HostCheck {
+  /** The interfaces on which the answer can arrive. */
+  readonly interfaceIndexes: readonly number[];
+  readonly until: Instant;
+}
+
 /** An address of this node, and the interface that has it. */
 interface Source {
   readonly address: IpAddress;
@@ -68,7 +74,7 @@ export class HostChecker implements LoopPart {
   /** Checks to send, by address and MAC address. */
   readonly #queued = new Map<string, CheckRequest>();
   /** Checks without an answer by address, oldest first. */
-  readonly #pending = new Map<string, HostCheck & { readonly until: Instant }>();
+  readonly #pending = new Map<string, PendingCheck>();
   readonly #buffer = new Uint8Array(FRAME_BYTES);
   #nextBatchAt: Instant = LONG_AGO;
 
@@ -91,12 +97,16 @@ export class HostChecker implements LoopPart {
     const open = this.#sockets.get(fd);
     if (open === undefined) return [];
     const inputs: ElectionInput[] = [];
+    const checkOf = (sender: string): HostCheck | undefined => {
+      const check = this.#pending.get(sender);
+      return check?.interfaceIndexes.includes(open.interfaceIndex) === true ? check : undefined;
+    };
     try {
       for (let count = 0; count < MAX_FRAMES_PER_TURN; count++) {
         const length = open.socket.receive(this.#buffer);
         if (length === undefined) break;
         const frame = this.#buffer.subarray(0, length);
-        const address = decodeHostAnswer(frame, (sender) => this.#pending.get(sender));
+        const address = decodeHostAnswer(frame, checkOf);
         if (address === undefined) continue;
         this.#pending.delete(address);
         inputs.push({ kind: "hostAlive", address });
@@ -160,7 +170,8 @@ export class HostChecker implements LoopPart {
       sequence: this.#sequence,
     };
     this.#pending.delete(address);
-    this.#pending.set(address, { ...check, until: now + ANSWER_WITHIN_MS });
+    const interfaceIndexes = [interfaceIndex, source.interfaceIndex];
+    this.#pending.set(address, { ...check, interfaceIndexes, until: now + ANSWER_WITHIN_MS });
     const link = { from: parseMacAddress(via.mac), to: parseMacAddress(mac) };
     for (const frame of encodeHostCheck(check, link)) socket.send(frame);
   }

@@ -254,7 +254,7 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     for (const step of [0, 1]) fixture.receive(announce(vip, OTHER_MAC, step));
     fixture.receive(announce(vip, MAC, 0));
     fixture.receive(announce(other, OTHER_MAC, 0));
-    const announcement = { kind: "announcement", address: vip, mac: OTHER_MAC };
+    const announcement = { kind: "announcement", address: vip, mac: OTHER_MAC, interfaceIndex: 2 };
     expect(fixture.inputs("announcement")).toEqual([announcement, announcement]);
   });
 

@@ -5,6 +5,7 @@ import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import type { Body, Claim } from "../../speaker/election/messages/message.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
+import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 
 const BOOT = 1_800_000_000_000;
@@ -22,11 +23,11 @@ function claimUpdate(count: number): Body {
     term: BOOT + index,
     successor: [undefined, "node-b", "node-ç"][index % 3],
   }));
-  const mac = "02:00:00:00:00:01";
+  const mac = parseMacAddress("02:00:00:00:00:01");
   const eth0 = {
     name: "eth0",
     mac,
-    addresses: ["192.0.2.1/24"],
+    addresses: [{ address: "192.0.2.1", prefixLength: 24 }],
     hasIpv6: true,
     isSecondary: false,
   };

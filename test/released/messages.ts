@@ -6,8 +6,9 @@ import type {
   MemberRecord,
   Message,
 } from "../../speaker/election/messages/message.ts";
+import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 
-const MAC = "02:00:00:00:00:01";
+const MAC = parseMacAddress("02:00:00:00:00:01");
 
 const records: MemberRecord[] = [
   { node: "a", incarnation: 1_767_225_600_000, state: "alive", isDown: false, version: 5 },
@@ -49,7 +50,10 @@ export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Messag
           {
             name: "eth0",
             mac: MAC,
-            addresses: ["192.0.2.1/24", "2001:db8::1/64"],
+            addresses: [
+              { address: "192.0.2.1", prefixLength: 24 },
+              { address: "2001:db8::1", prefixLength: 64 },
+            ],
             hasIpv6: true,
             isSecondary: false,
           },

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { claimOf, infoOf, SECOND_VIP, VIP } from "../context-fake.ts";
+import { claimOf, infoOf, SECOND_VIP, VIP, macOf } from "../context-fake.ts";
 import type { ListUpdate } from "../messages/message.ts";
 import { PeerClaims } from "./peer-claims.ts";
 
@@ -99,5 +99,5 @@ test("only the MAC addresses of a forgotten member remain", () => {
   peers.forget("a");
   expect(peers.infoOf("a")).toBeUndefined();
   expect(peers.on(VIP)).toBeUndefined();
-  expect(peers.nodeOfMac("mac-a")).toBe("a");
+  expect(peers.nodeOfMac(macOf("a"))).toBe("a");
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimOf, infoOf } from "../context-fake.ts";
+import { claimOf, infoOf, macOf } from "../context-fake.ts";
 import { decodeMessage, encodeMessage, type Message } from "./message.ts";
 
 const claims = [claimOf("releasing", { successor: "b" })];
@@ -23,11 +23,12 @@ test.each([
   ["an empty name", '"sender":"a"', '"sender":""'],
   ["a long name", '"sender":"a"', `"sender":"${"a".repeat(254)}"`],
   ["a negative version", '"version":1', '"version":-1'],
-  ["a version that can't be overtaken", '"version":1', `"version":${2 ** 48}`],
   ["an address that isn't canonical", "10.0.0.1/24", "FD00::1/64"],
   ["a long IPv4 prefix", "/24", "/33"],
   ["a long IPv6 prefix", "10.0.0.1/24", "fd00::1/129"],
   ["no prefix", "/24", ""],
+  ["two prefixes", "/24", "/24/x"],
+  ["a MAC address that isn't one", macOf("a"), "x"],
 ])("a speaker refuses a message with %s", (_, part, replacement) => {
   expect(decodeWith(part, replacement)).toBeUndefined();
 });

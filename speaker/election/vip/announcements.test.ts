@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
-import { linkOf, rowOf, SECOND_VIP, contextOf, VIP } from "../context-fake.ts";
+import { linkOf, rowOf, SECOND_VIP, contextOf, VIP, macOf } from "../context-fake.ts";
 import type { VipOutput } from "../election-protocol.ts";
 import { Announcements } from "./announcements.ts";
 import { describeInterfaces } from "./interfaces.ts";
@@ -9,7 +9,7 @@ import { BACKUP, type VipState } from "./vip-machine.ts";
 import { VipTable } from "./vip-table.ts";
 
 const eth0 = linkOf("c");
-const eth1: NetworkInterface = { name: "eth1", index: 3, mac: "mac-c1", usable: true };
+const eth1: NetworkInterface = { name: "eth1", index: 3, mac: macOf("z"), usable: true };
 const address = VIP;
 const leader = {
   kind: "leader",

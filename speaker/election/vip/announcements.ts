@@ -8,7 +8,7 @@ import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { OwnClaims } from "../claims/own-claims.ts";
 import type { Answer, LostReason, VipOutput } from "../election-protocol.ts";
 import type { Claim } from "../messages/message.ts";
-import { selectInterfaces } from "./interfaces.ts";
+import { isInSubnet, selectInterfaces } from "./interfaces.ts";
 import type { VipState } from "./vip-machine.ts";
 import type { Vip } from "./vip-table.ts";
 
@@ -43,6 +43,17 @@ export class Announcements {
     const named = vip.interfacesOf(this.#node);
     const selected = selectInterfaces(this.#own.info.interfaces, address, named).interfaces;
     return this.interfaces.filter(({ name }) => selected.some((each) => each.name === name));
+  }
+
+  /**
+   * The interfaces on which this node probes for an address, and believes what other hosts say
+   * about it. A bridge without an uplink, such as that of a pod network, announces the VIPs outside
+   * all subnets too. It counts only if the user names it, or if the VIP is in its own subnet.
+   */
+  networksOf(vip: Vip, address: string): NetworkInterface[] {
+    const interfaces = this.interfacesFor(vip, address);
+    if (vip.interfacesOf(this.#node) !== "all") return interfaces;
+    return interfaces.filter((each) => each.isHostOnly !== true || isInSubnet(each, address));
   }
 
   /**

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { infoOf, linkOf, rowOf, type Situation, contextOf, VIP } from "../context-fake.ts";
+import { infoOf, linkOf, rowOf, type Situation, contextOf, VIP, macOf } from "../context-fake.ts";
 import type { AddressReply } from "../election-protocol.ts";
 import { ConflictDetector } from "./conflict-detector.ts";
 import { Vip, VipTable } from "./vip-table.ts";
@@ -10,7 +10,7 @@ interface Case extends Situation, Partial<Omit<AddressReply, "kind">> {
 
 /** This node is "c". Unless the case says otherwise, it knows the live members "a" and "b". */
 function identify(situation: Case): string {
-  const { address = VIP, mac = "mac-a", leader, gateway, kernelsAnswer } = situation;
+  const { address = VIP, mac = macOf("a"), leader, gateway, kernelsAnswer } = situation;
   const peers = { a: {}, b: {}, ...situation.peers };
   const detector = new ConflictDetector(contextOf({ ...situation, peers }));
   const reply = { kind: "reply", address, mac, interfaceIndex: 2, leader, gateway } as const;
@@ -19,7 +19,7 @@ function identify(situation: Case): string {
   return responder === undefined ? "nothing" : `${responder.by} ${responder.node ?? "?"}`;
 }
 
-const leader = { hasQuorum: false, isSynced: true, mac: "mac-a" };
+const leader = { hasQuorum: false, isSynced: true, mac: macOf("a") };
 const byA = { leader };
 const unsynced = { ...leader, isSynced: false };
 const startingOnE = {
@@ -31,7 +31,7 @@ const hasVip = (node: string): Pick<Case, "info"> => ({ info: infoOf(node, [link
 const aIsDown = { peers: { a: { state: "down" } } } as const;
 
 test.each<[string, string, Case]>([
-  ["with this node's MAC address", "nothing", { mac: "mac-c" }],
+  ["with this node's MAC address", "nothing", { mac: macOf("c") }],
   ["with a member's MAC address, but no nonce", "cache a", {}],
   ["with an unknown MAC address", "host ?", { mac: "other" }],
   ["that any node's kernel may send", "cache ?", { mac: "other", kernelsAnswer: true }],
@@ -51,11 +51,11 @@ test.each<[string, string, Case]>([
     "leader a",
     { leader: unsynced, info: { isSynced: false } },
   ],
-  ["from a member that is a proxy responder", "nothing", { ...byA, mac: "mac-b" }],
+  ["from a member that is a proxy responder", "nothing", { ...byA, mac: macOf("b") }],
   [
     "from a proxy responder that sends no messages",
     "leader a",
-    { ...byA, mac: "mac-b", peers: { a: { state: "dead" } } },
+    { ...byA, mac: macOf("b"), peers: { a: { state: "dead" } } },
   ],
   ["for the address of a listed speaker", "owner b", { address: "10.0.0.2", mac: "other" }],
   ["for it, from a member", "owner b", { address: "10.0.0.2" }],

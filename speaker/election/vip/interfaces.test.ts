@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { macAddressFromBytes } from "../../wire/mac-address.ts";
 import { OwnClaims } from "../claims/own-claims.ts";
+import { addressesOf, macOf } from "../context-fake.ts";
 import {
   decodeMessage,
   encodeMessage,
@@ -10,8 +12,14 @@ import {
 } from "../messages/message.ts";
 import { describeInterfaces, neighborOf, selectInterfaces } from "./interfaces.ts";
 
-function peerInterface(name: string, addresses: readonly string[]): PeerInterface {
-  return { name, mac: `mac of ${name}`, addresses, hasIpv6: true, isSecondary: false };
+function peerInterface(name: string, cidrs: readonly string[]): PeerInterface {
+  return {
+    name,
+    mac: macOf(name),
+    addresses: addressesOf(...cidrs),
+    hasIpv6: true,
+    isSecondary: false,
+  };
 }
 
 const eth0 = peerInterface("eth0", ["10.0.0.5/24", "fd00:1::5/64"]);
@@ -61,12 +69,13 @@ test("an interface finds its neighbor on another node by subnet, or else by name
 });
 
 describe("what a node publishes", () => {
+  function macAt(index: number): string {
+    return macAddressFromBytes(Uint8Array.of(2, 0, 0, 0, index >> 8, index));
+  }
+
   function link(index: number, cidrs: readonly string[] = []): NetworkInterface {
-    const addresses = cidrs.map((cidr) => {
-      const [address = "", length] = cidr.split("/");
-      return { address, prefixLength: Number(length) };
-    });
-    return { name: `eth${index}`, index, mac: `mac${index}`, usable: true, addresses };
+    const addresses = addressesOf(...cidrs);
+    return { name: `eth${index}`, index, mac: macAt(index), usable: true, addresses };
   }
 
   /** What another speaker reads. Undefined if it refuses the message. */
@@ -86,11 +95,12 @@ describe("what a node publishes", () => {
       { ...link(3), usable: false, reason: "enslaved" },
       { ...link(4), usable: false, reason: "down" },
     ]);
+    const addresses = addressesOf("10.0.0.5/24");
     expect(info?.interfaces).toEqual([
-      { name: "eth1", mac: "mac1", addresses: ["10.0.0.5/24"], hasIpv6: true, isSecondary: false },
-      { name: "eth2", mac: "mac2", addresses: [], hasIpv6: false, isSecondary: true },
+      { name: "eth1", mac: macAt(1), addresses, hasIpv6: true, isSecondary: false },
+      { name: "eth2", mac: macAt(2), addresses: [], hasIpv6: false, isSecondary: true },
     ]);
-    expect(info?.macs).toEqual(["mac1", "mac2", "mac3"]);
+    expect(info?.macs).toEqual([1, 2, 3].map(macAt));
   });
 
   test("lets a bridge without an uplink neither attract a VIP nor silence an interface", () => {
@@ -115,7 +125,9 @@ describe("what a node publishes", () => {
 
   test("has the largest subnets first, in both families", () => {
     const cidrs = ["fd00::1/64", "10.0.0.1/8", "fd00:1::1/112", "192.0.2.1/24"];
-    expect(received([link(1, cidrs.toReversed())])?.interfaces[0]?.addresses).toEqual(cidrs);
+    expect(received([link(1, cidrs.toReversed())])?.interfaces[0]?.addresses).toEqual(
+      addressesOf(...cidrs),
+    );
   });
 
   test.each([
@@ -126,6 +138,6 @@ describe("what a node publishes", () => {
     const many = Array.from({ length: 70 }, (_unused, index) => cidrOf(index + 1));
     const addresses = received([link(1, [...many, "192.0.2.5/24"])])?.interfaces[0]?.addresses;
     expect(addresses).toHaveLength(16);
-    expect(addresses).toContain("192.0.2.5/24");
+    expect(addresses).toContainEqual({ address: "192.0.2.5", prefixLength: 24 });
   });
 });

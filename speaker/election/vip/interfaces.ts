@@ -4,9 +4,10 @@
  * subnet. The remaining interfaces can still answer single clients: see `layer2/reverse-path.ts`.
  */
 import { familyOf, isIpv6, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { ownAddressFor, type Subnet, subnetOf } from "../../layer2/neighbor-frames.ts";
-import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { ownAddressFor, subnetOf, subnetsOf } from "../../layer2/neighbor-frames.ts";
+import type { NetworkInterface, OwnAddress } from "../../layer2/network-interface.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
+import { parseMacAddress } from "../../wire/mac-address.ts";
 import {
   MAX_INTERFACES,
   MAX_SUBNETS,
@@ -50,23 +51,23 @@ function describeInterface(own: NetworkInterface): PeerInterface {
   const { isHostOnly } = own;
   const addresses = (isHostOnly === true ? [] : (own.addresses ?? []))
     .filter(({ address }) => !isLinkLocal(parseIpAddress(address)))
-    .map(({ address, prefixLength }) => ({
-      cidr: `${address}/${prefixLength}`,
-      hostBits: (isIpv6(address) ? 128 : 32) - prefixLength,
-    }))
-    .sort((a, b) => b.hostBits - a.hostBits)
-    .map(({ cidr }) => cidr);
+    .map(({ address, prefixLength }) => ({ address, prefixLength }))
+    .sort((a, b) => hostBitsOf(b) - hostBitsOf(a));
   // Each subnet's first address comes first, so that the limit doesn't cut off a whole subnet.
   const firsts = Map.groupBy(addresses, networkOf).values();
   const ordered = new Set([...firsts.flatMap((same) => same.slice(0, 1)), ...addresses]);
   return {
     name: own.name,
-    mac: own.mac,
+    mac: parseMacAddress(own.mac),
     addresses: [...ordered].slice(0, MAX_SUBNETS),
     hasIpv6: own.hasIpv6 === true,
     isSecondary: own.isSecondary === true,
     ...(isHostOnly && { isHostOnly }),
   };
+}
+
+function hostBitsOf({ address, prefixLength }: OwnAddress): number {
+  return (isIpv6(address) ? 128 : 32) - prefixLength;
 }
 
 /** The interfaces that announce the address, and how well they fit it. */
@@ -98,13 +99,13 @@ export function neighborOf(
 ): PeerInterface | undefined {
   return others.find((other) => {
     if (own.addresses.length === 0 || other.addresses.length === 0) return other.name === own.name;
-    return other.addresses.some((cidr) => isInSubnet(own, addressOf(cidr)));
+    return other.addresses.some(({ address }) => isInSubnet(own, address));
   });
 }
 
 /** Whether the address is configured on one of the interfaces. */
 export function hasAddress(interfaces: readonly PeerInterface[], address: string): boolean {
-  return interfaces.some(({ addresses }) => addresses.some((cidr) => addressOf(cidr) === address));
+  return interfaces.some(({ addresses }) => addresses.some((each) => each.address === address));
 }
 
 /** Whether `a` has an address in a subnet in which `b` has none. */
@@ -115,21 +116,15 @@ export function hasOtherNetwork(a: readonly PeerInterface[], b: readonly PeerInt
 }
 
 /** Text that is the same for all addresses of a subnet. */
-export function networkOf(cidr: string): string {
-  const { own, mask } = parseSubnet(cidr);
+export function networkOf({ address, prefixLength }: OwnAddress): string {
+  const { own, mask } = subnetOf(parseIpAddress(address), prefixLength);
   return `${own.family} ${own.value & mask} ${mask}`;
 }
 
-export function isInSubnet({ addresses }: PeerInterface, address: string): boolean {
-  const sameFamily = addresses.filter((cidr) => familyOf(cidr) === familyOf(address));
-  return ownAddressFor(sameFamily.map(parseSubnet), parseIpAddress(address)) !== undefined;
-}
-
-function parseSubnet(cidr: string): Subnet {
-  return subnetOf(parseIpAddress(addressOf(cidr)), Number(cidr.slice(cidr.indexOf("/") + 1)));
-}
-
-/** The address of a CIDR, without its prefix length. */
-export function addressOf(cidr: string): string {
-  return cidr.slice(0, cidr.indexOf("/"));
+export function isInSubnet(
+  { addresses = [] }: Pick<NetworkInterface, "addresses">,
+  address: string,
+): boolean {
+  const sameFamily = addresses.filter((each) => familyOf(each.address) === familyOf(address));
+  return ownAddressFor(subnetsOf(sameFamily), parseIpAddress(address)) !== undefined;
 }

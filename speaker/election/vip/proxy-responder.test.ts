@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { routedInfoOf, type Situation, contextOf, VIP } from "../context-fake.ts";
+import { routedInfoOf, type Situation, contextOf, VIP, macOf } from "../context-fake.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 
 const request = { address: VIP, leader: "a", named: "all", interfaceName: "eth0" } as const;
@@ -7,13 +7,17 @@ const a = { state: "left" } as const;
 
 // On the ring, "b" follows the leader "a". This node, "c", is the last.
 test.each<[string | undefined, string, Situation]>([
-  ["mac-a", "the leader's speaker restarts", { peers: { a } }],
-  ["mac-a", "the leader is suspect", { peers: { a: { state: "suspect" } } }],
+  [macOf("a"), "the leader's speaker restarts", { peers: { a } }],
+  [macOf("a"), "the leader is suspect", { peers: { a: { state: "suspect" } } }],
   [undefined, "the leader is alive", { peers: { a: {} } }],
   [undefined, "another speaker comes first", { peers: { a, b: {} } }],
-  ["mac-a", "this speaker comes first", { node: "b", peers: { a, c: {} } }],
-  ["mac-a", "the first speaker is silent too", { peers: { a, b: { state: "suspect" } } }],
-  ["mac-a", "the first one is in another subnet", { peers: { a, b: { info: routedInfoOf("b") } } }],
+  [macOf("a"), "this speaker comes first", { node: "b", peers: { a, c: {} } }],
+  [macOf("a"), "the first speaker is silent too", { peers: { a, b: { state: "suspect" } } }],
+  [
+    macOf("a"),
+    "the first one is in another subnet",
+    { peers: { a, b: { info: routedInfoOf("b") } } },
+  ],
   [undefined, "this node is in another subnet", { info: routedInfoOf("c"), peers: { a } }],
 ])("a speaker answers with %s if %s", (mac, _, situation) => {
   expect(proxyMacFor(request, contextOf(situation))).toBe(mac);

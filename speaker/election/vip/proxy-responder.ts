@@ -5,6 +5,7 @@
  * The proxy responder is the first live speaker in the leader's network, in the order of the
  * leader's observers. If two speakers both think that they are first, they give the same answer.
  */
+import type { MacAddress } from "../../wire/mac-address.ts";
 import type { PeerInterface } from "../messages/message.ts";
 import { type Named, neighborOf, selectInterfaces } from "./interfaces.ts";
 import type { VipContext } from "./vip-view.ts";
@@ -23,7 +24,7 @@ export interface Request {
 export function proxyMacFor(
   { address, leader, named, interfaceName }: Request,
   context: VipContext,
-): string | undefined {
+): MacAddress | undefined {
   const { membership, own, peers } = context;
   if (membership.get(leader)?.state === "alive") return undefined;
   const receiver = own.info.interfaces.find(({ name }) => name === interfaceName);

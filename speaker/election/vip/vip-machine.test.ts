@@ -1,5 +1,6 @@
 /** The numbers are the rows of the transition table. Times are literal, to guard timing.ts too. */
 import { describe, expect, test } from "vitest";
+import { macOf } from "../context-fake.ts";
 import {
   BACKUP,
   deadlineOf,
@@ -174,8 +175,8 @@ describe("a probing node", () => {
   });
 
   test("8. keeps its deadline when a cache replies, and remembers the MAC address", () => {
-    expect(react(probing, { kind: "cached", mac: "mac-a" })).toEqual({
-      state: { ...probing, suspectMac: "mac-a" },
+    expect(react(probing, { kind: "cached", mac: macOf("a") })).toEqual({
+      state: { ...probing, suspectMac: macOf("a") },
     });
   });
 
@@ -317,7 +318,7 @@ describe("a leader", () => {
   });
 
   test("15. with a quorum, probes only when it defends the VIP against a MAC address", () => {
-    const event = { kind: "rivalSeen", mac: "mac-b" } as const;
+    const event = { kind: "rivalSeen", mac: macOf("b") } as const;
     const probed = evaluate(react(leader, event).state, {});
     expect(probed.action).toBe("probe");
     expect(deadlineOf(react(probed.state, event, {}, 1_001).state)).toBe(leader.refreshAt);
@@ -325,9 +326,11 @@ describe("a leader", () => {
 
   test("15. probes at once when a rival announces the VIP, and remembers its MAC address", () => {
     const view = { hasQuorum: false };
-    const { state } = react(leader, { kind: "rivalSeen", mac: "mac-b" }, view);
-    expect(state).toMatchObject({ probeAt: 1_000, suspectMac: "mac-b" });
-    expect(react(state, { kind: "rivalSeen" }, view).state).toMatchObject({ suspectMac: "mac-b" });
+    const { state } = react(leader, { kind: "rivalSeen", mac: macOf("b") }, view);
+    expect(state).toMatchObject({ probeAt: 1_000, suspectMac: macOf("b") });
+    expect(react(state, { kind: "rivalSeen" }, view).state).toMatchObject({
+      suspectMac: macOf("b"),
+    });
   });
 
   test("15. leaves 250 ms between its probes, however often a rival announces", () => {

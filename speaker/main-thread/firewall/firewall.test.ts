@@ -5,7 +5,7 @@ import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
-import { infoOf } from "../../election/context-fake.ts";
+import { infoOf, addressesOf, macOf } from "../../election/context-fake.ts";
 import { serviceStatus } from "../status/writers/status-objects.ts";
 import { Firewall, RESUME_MS } from "./firewall.ts";
 import { FakeNftables } from "./nftables-fake.ts";
@@ -75,10 +75,10 @@ class FirewallFixture {
 
   /** The speaker of node a publishes eth0, and eth1 with these addresses. */
   publish(...addresses: string[]): Promise<void> {
-    const flags = { mac: "", hasIpv6: false, isSecondary: false };
+    const flags = { mac: macOf("a"), hasIpv6: false, isSecondary: false };
     const interfaces = [
-      { ...flags, name: "eth0", addresses: [`${ADDRESSES.a}/24`] },
-      { ...flags, name: "eth1", addresses },
+      { ...flags, name: "eth0", addresses: addressesOf(`${ADDRESSES.a}/24`) },
+      { ...flags, name: "eth1", addresses: addressesOf(...addresses) },
     ];
     const info = { ...infoOf("a"), interfaces };
     return this.onThreadMessage({ kind: "memberInfo", node: "a", info });

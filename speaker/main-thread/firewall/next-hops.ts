@@ -7,12 +7,7 @@
 import type { Node } from "../../../lib/kube/objects.ts";
 import { formatIpAddress, tryParseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { PeerInterface } from "../../election/messages/message.ts";
-import {
-  addressOf,
-  hasAddress,
-  isInSubnet,
-  type Selection,
-} from "../../election/vip/interfaces.ts";
+import { hasAddress, isInSubnet, type Selection } from "../../election/vip/interfaces.ts";
 
 /**
  * A node's addresses as canonical text, best first. The Node object lists the addresses of only one
@@ -27,7 +22,7 @@ export function addressesOf(node: Node, published: readonly PeerInterface[] | un
   if (published === undefined) return listed;
   const all = published
     .toSorted((a, b) => Number(a.isSecondary) - Number(b.isSecondary))
-    .flatMap(({ addresses }) => addresses.map(addressOf));
+    .flatMap(({ addresses }) => addresses.map(({ address }) => address));
   return [...new Set([...listed.filter((address) => all.includes(address)), ...all])];
 }
 

@@ -1,0 +1,83 @@
+/**
+ * A host has the speakers' key, and sends changed copies of their messages. It can take any VIP
+ * meanwhile, so these scenarios run without checkers, and only judge what is left afterwards.
+ */
+
+import { strict as assert } from "node:assert";
+import type { Random } from "../../../speaker/state-machine/machine.ts";
+import type { MachineFactory } from "../cluster.ts";
+import { between, pick } from "../draw.ts";
+import { nodeName } from "../events.ts";
+import * as faults from "../faults.ts";
+import { machines } from "../machines.ts";
+import { wrapped } from "../wrapped.ts";
+import { type Scenario, Stage } from "./stage.ts";
+
+const NODES = 4;
+/** Of a datagram that has a whole message, and isn't encrypted. See `envelope.ts`. */
+const HEADER = Uint8Array.of(0x48, 0, 0, 0, 0, 0, 0, 0, 0, 1);
+const NAMES = Array.from({ length: NODES + 1 }, (_, id) => nodeName(id));
+const STATES = ["alive", "suspect", "dead", "left", "pending", "leader", "releasing", "conflict"];
+const ODD_TEXTS = ["", "x", "__proto__", "ff:ff:ff:ff:ff:ff", "::/0", "0.0.0.0/0", "192.0.2.1"];
+
+/** Changes some fields of a message, mostly to values that its schema accepts. */
+function forge(text: string, random: Random, wallMs: number): string {
+  const textFor = (value: string): string => {
+    if (NAMES.includes(value)) return pick(random, NAMES);
+    if (STATES.includes(value)) return pick(random, STATES);
+    return pick(random, [...ODD_TEXTS, `${value}/x`]);
+  };
+  // The largest counter that a speaker accepts is among these.
+  const large = [2 ** 47, 2 ** 47 + wallMs, Number.MAX_SAFE_INTEGER];
+  const numberFor = (value: number): number =>
+    pick(random, [0, value + between(random, 1, 9), ...large]);
+  return JSON.stringify(JSON.parse(text), (key, value: unknown) => {
+    if (key === "kind" || random.next() > 0.1) return value;
+    if (typeof value === "boolean") return !value;
+    if (typeof value === "string") return textFor(value);
+    if (typeof value === "number") return numberFor(value);
+    return Array.isArray(value) ? pick(random, [[], [...value, ...value]]) : value;
+  });
+}
+
+const forged: Scenario = {
+  name: "forged messages with the key end no speaker, and do no harm once they stop",
+  run(seed, election = machines["election"]) {
+    assert.ok(election !== undefined);
+    const heard = { updates: new Set<string>(), others: new Set<string>() };
+    const machine: MachineFactory = (...parts) =>
+      wrapped(election(...parts), (handle, input) => {
+        const outputs = handle(input);
+        for (const output of outputs) {
+          if (output.kind !== "datagram") continue;
+          const text = Buffer.from(output.bytes).toString("utf8", HEADER.length);
+          const kind = text.includes('"update"') ? "updates" : "others";
+          if (text.startsWith("{")) heard[kind].add(text);
+        }
+        return outputs;
+      });
+    const stage = new Stage({ seed, nodes: NODES, groups: 6, machine, checkers: [] });
+    const { cluster } = stage;
+    const { random } = cluster;
+
+    for (let count = 0; count < 1_000; count++) {
+      const to = pick(random, cluster.nodes);
+      const recent = [...pick(random, Object.values(heard))].slice(-40);
+      const wallMs = to.clock.wallMs(to.clock.local(cluster.now));
+      const text = forge(pick(random, recent), random, wallMs);
+      const bytes = Buffer.concat([HEADER, Buffer.from(text)]);
+      to.receive({ kind: "datagram", from: "192.0.2.254", bytes }, cluster.now);
+      cluster.resolve(pick(random, stage.addresses()));
+      stage.run(between(random, 0, 10));
+    }
+    stage.expectServed(30_000);
+    const settledAt = cluster.now;
+    faults.restart(cluster, stage.aLeader(), 1_500, "update");
+    stage.run(10_000);
+    stage.expectNoMoves(settledAt);
+    faults.powerOffForGood(cluster, stage.aLeader());
+    stage.expectServed(1_400);
+  },
+};
+
+export const forgedScenarios: readonly Scenario[] = [forged];
