@@ -3,6 +3,7 @@ import type { Pool } from "../../lib/config/config.ts";
 import { parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
 import { allocate } from "../allocator/allocator-fake.ts";
 import { Allocator } from "../allocator/allocator.ts";
+import { oneAddress } from "../scenarios/world-fake.ts";
 import { poolStatusPatch } from "./pool-status.ts";
 
 const NOW = "2026-01-01T00:00:00Z";
@@ -30,6 +31,24 @@ function allocatorOf({
 }
 
 describe("a pool's status", () => {
+  test("isn't written at each resync if the CRD has no conditions", async () => {
+    const world = oneAddress("a");
+    const patch = world.client.patch.bind(world.client);
+    world.client.patch = (type, name, body, options) => {
+      const { conditions: _, ...status } =
+        (body as { status?: { conditions?: unknown } }).status ?? {};
+      return patch(type, name, type.plural === "ipaddresspools" ? { status } : body, options);
+    };
+    await world.lead();
+    await world.settle(10_000);
+    const before = world.patches("ipaddresspools");
+    await world.settle(600_000);
+    expect([world.poolStatus("p").assignedIPv4, world.patches("ipaddresspools")]).toEqual([
+      1,
+      before,
+    ]);
+  });
+
   test("counts exactly, beyond what a JavaScript number can say", () => {
     const allocator = allocatorWith("fd00::/64", "10.0.0.0/24");
     allocator.adopt("n/a", [parseIpAddress("fd00::1")]);
