@@ -24,16 +24,18 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
     if (found === undefined) throw new Error("node1 has no packet thread");
     return found;
   };
+  async function edit(fields: object, waitMs = 3_000): Promise<void> {
+    const edited = { ...spec, bfdProfile: "fast", ...fields };
+    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: edited });
+    await cluster.clock.advance(waitMs);
+  }
+
   beforeEach(async () => {
     cluster.api.put(bfdProfiles, {
       metadata: { name: "fast", namespace },
       spec: { receiveInterval: 50, transmitInterval: 50 },
     });
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, bfdProfile: "fast" },
-    });
-    await cluster.clock.advance(3_000);
+    await edit({});
   });
 
   test("watches the router, and reports what BFD says", async () => {
@@ -69,28 +71,40 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
   });
 
   test("keeps the new session if the router restarts BFD after an edit", async () => {
-    const edited = { ...spec, bfdProfile: "fast", holdTime: "9s" };
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: edited });
-    for (const [ms, left] of [
-      [500, 2],
-      [2_000, 1],
-    ] as const) {
-      await cluster.clock.advance(ms);
-      thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: true });
-      expect(cluster.router.connections).toHaveLength(left);
-    }
+    const failure = {
+      kind: "bfd",
+      session: { ...session, state: "Down" },
+      isFailure: true,
+    } as const;
+    await edit({ holdTime: "9s" }, 500);
+    thread().tell(failure);
+    expect(cluster.router.connections).toHaveLength(2);
+    await cluster.clock.advance(2_000);
+    thread().tell(failure);
+    expect(cluster.router.connections).toHaveLength(1);
   });
 
-  test("watches another address after an edit, but keeps BFD if the ends stay", async () => {
-    for (const [fields, address] of [
-      [{ sourceAddress: "172.20.0.11" }, "172.20.0.1"],
-      [{ peerAddress: "172.20.0.2" }, "172.20.0.2"],
-    ] as const) {
-      const edited = { ...spec, bfdProfile: "fast", ...fields };
-      cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: edited });
-      await cluster.clock.advance(1_000);
-      expect(thread().watched).toMatchObject([{ address, sourceAddress: undefined }]);
-    }
+  test.each([
+    [{ peerAddress: "172.20.0.2" }, { address: "172.20.0.2" }],
+    [{ sourceAddress: "172.20.0.99" }, { sourceAddress: "172.20.0.99" }],
+    // The session has this source address already, so BFD must not start again.
+    [{ sourceAddress: "172.20.0.11" }, { sourceAddress: undefined }],
+    [{ vrf: "red" }, { vrf: "red" }],
+    [{ ebgpMultiHop: true }, { hops: "several" }],
+    [{ myASN: spec.peerASN }, { hops: "byNetwork" }],
+    [{ localASN: spec.peerASN }, { hops: "byNetwork" }],
+    [{ peerASN: undefined, dynamicASN: "internal" }, { hops: "byNetwork" }],
+  ])("BFD reaches the router of a BGPPeer with %j", async (fields, router) => {
+    await edit(fields, 100);
+    expect(thread().watched).toMatchObject([router]);
+  });
+
+  test("doesn't show BFD as up because it was before the profile was removed", async () => {
+    const up = { kind: "bfd", session: { ...session, state: "Up" }, isFailure: false } as const;
+    thread().tell(up);
+    await edit({ bfdProfile: undefined });
+    await edit({});
+    expect(states()).toMatchObject([{ bfdStatus: "Down" }, { bfdStatus: "Down" }]);
   });
 
   test("keeps the BGP session when the router ends BFD on purpose", () => {

@@ -48,6 +48,18 @@ describe("a speaker whose BGP peer has a password", () => {
     use("second");
     await cluster.clock.advance(4_000);
     expect(passwords()).toEqual(["two", "two"]);
+    put("second", "");
+    await cluster.clock.advance(1_000);
+    expect(passwords()).toEqual([undefined, undefined]);
+  });
+
+  test("says that a Secret in another namespace can't be used", async () => {
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, passwordSecret: { name: "router", namespace: "default" } },
+    });
+    await cluster.clock.advance(3_000);
+    expect(states()[0]).toMatchObject({ lastError: expect.stringMatching(/must be in namespace/) });
   });
 
   test("reports an invalid configuration while the Secret has the wrong type", async () => {
