@@ -22,7 +22,7 @@ describeOnTestbed(
 
     for (const seed of seeds(Number(ROUNDS ?? 3))) {
       const situation = randomSituation(seed, checker);
-      test(`one node serves each VIP, ${situation.name}: ${situation.title}`, async () => {
+      test(`the client is served again, ${situation.name}: ${situation.title}`, async () => {
         const outcome = await runSituation(testbed(), situation, { budgetMs: RECOVERY_MS });
         expectRecovered(outcome);
       });

@@ -4,12 +4,14 @@ import { MEMBERSHIP_PORT } from "../../../lab/cluster/herald-workloads.ts";
 import { BACKEND_HOST, CONTROL_HOST, nodeNames } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { pause } from "../../../lab/poll.ts";
-import { nodeNamed } from "../../../lab/resources.ts";
-import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
 import type { Checker } from "../checker/checker.ts";
+import { behindRouter, expectNextHops, REMOTE_CLIENT } from "./bgp/routed-network.ts";
+import type { CutRule } from "./client/cuts.ts";
 import { cachedHosts, leadersOf } from "./client/wire.ts";
+import { oneOf, pick } from "./scene/draw.ts";
 import { closeMembershipPort, nftSet, powerOff, split, throttle } from "./scene/faults.ts";
-import type { SituationScene } from "./scene/scene.ts";
+import type { Mode, SituationScene } from "./scene/scene.ts";
 import { FINDINGS_OF_TESTBED, type Situation } from "./situation.ts";
 
 /** With four nodes, a partition can leave both sides without a quorum. */
@@ -50,17 +52,23 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   SIGTERM: (scene, nodes) => scene.testbed.signalSpeakers(nodes, "SIGTERM"),
   SIGKILL: (scene, nodes) => scene.testbed.signalSpeakers(nodes, "SIGKILL"),
   "little CPU time": (scene, nodes) => throttle(scene, nodes, { pauseMs: 190, runMs: 10 }),
-  "node selector": (scene, nodes) => scene.advertise({ nodeSelectors: nodes.map(nodeNamed) }),
+  "node selector": (scene, nodes) => scene.selectNodes(nodes),
 };
 
 /** With these, no load balancer can serve the client steadily. */
 const FATAL = ["partition with the client", "partition with the API server", "packet loss"];
+/** These must cut no connection. Other faults may cut those through their nodes. */
+const HARMLESS: Readonly<Record<Mode, readonly string[]>> = {
+  layer2: ["no API server", "no large datagrams", "SIGKILL"],
+  bgp: ["no API server", "no large datagrams", "closed port", "little CPU time"],
+};
 /** Time to recover, during the faults and after them. The longest hold of a crash is 4 s. */
 export const RECOVERY_MS = 20_000;
 
 /** While the client is served, `doctor` can warn about the faulty nodes, but has no error. */
 const TOLERATED = [
   ...FINDINGS_OF_TESTBED,
+  "warning BgpSessionDown",
   "warning NodeDown",
   "warning NodeUnreachable",
   "warning NoSpeaker",
@@ -82,7 +90,23 @@ function leavesOneNode(steps: readonly Step[]): boolean {
   return steps.every(({ name }) => !FATAL.includes(name)) && nodeNames(NODES).some(isIntact);
 }
 
-/** The faults of this seed. After they end, exactly one node must serve each VIP. */
+function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
+  if (!leavesOneNode(steps)) return { mayCut: "all" };
+  const through = steps
+    .filter(({ name }) => !HARMLESS[mode].includes(name))
+    .flatMap(({ name, nodes }) =>
+      nodeNames(NODES).filter((node) => nodes.includes(node) !== (name === "node selector")),
+    );
+  return {
+    mayCut: through.length > 0 ? { through } : "none",
+    ...(steps.some(({ name }) => name === "SIGKILL") ? { holdMs: 4000 } : {}),
+  };
+}
+
+/**
+ * The faults of this seed. After they end, exactly one node must serve each VIP. Every third seed
+ * uses BGP, where all nodes must.
+ */
 export function randomSituation(seed: number, checker: () => Checker): Situation {
   const random = seededRandom(seed + SEED_OFFSET);
   const faults = pick(random, Object.entries(FAULTS), oneOf(random, [1, 2, 3]));
@@ -91,11 +115,13 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
     return { name, start, nodes, delayMs: random.next() * 2000 };
   });
   const durationMs = 2000 + random.next() * 5000;
-  return {
-    name: `seed ${seed}`,
+  const mode = seed % 3 === 0 ? "bgp" : "layer2";
+  const check = { isServed: true, client: mode === "bgp" ? REMOTE_CLIENT : CLIENT };
+  const situation: Situation = {
+    name: `seed ${seed}, ${mode}`,
     title: steps.map(({ name, nodes }) => `${name} (${nodes.join(", ")})`).join(", "),
     services: { count: 12 },
-    mayCut: "all",
+    ...cutRuleOf(steps, mode),
     async fault(scene, client) {
       const endFaults = scene.checkpoint();
       for (const { start, nodes, delayMs } of steps) {
@@ -105,15 +131,15 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
       await pause(durationMs);
       if (leavesOneNode(steps)) {
         await client.untilServed(RECOVERY_MS);
-        await checker().expectSettled({ isServed: true, tolerated: TOLERATED });
+        await checker().expectSettled({ ...check, tolerated: TOLERATED });
       }
       await endFaults();
       await scene.testbed.untilSpeakersReady();
-      await checker().expectRecovered({ isServed: true, tolerated: FINDINGS_OF_TESTBED });
-      scene.startClock();
-      return () => expectCachedLeaders(scene);
+      await checker().expectRecovered({ ...check, tolerated: FINDINGS_OF_TESTBED });
+      return () => (mode === "bgp" ? expectNextHops(scene, NODES) : expectCachedLeaders(scene));
     },
   };
+  return mode === "bgp" ? behindRouter(situation, { peer: "guide" }) : situation;
 }
 
 /** A former leader still forwards, so a stale cache would only show when that node fails. */
@@ -124,17 +150,4 @@ async function expectCachedLeaders({ lab, vips }: SituationScene): Promise<void>
     const host = cached.get(vip);
     assert.equal(host, leader, `the client sends ${vip} to ${host}, but ${leader} leads it`);
   }
-}
-
-/** This number of different items, in random order. */
-function pick<T>(random: Random, items: readonly T[], count: number): T[] {
-  const drawn = items.map((item) => ({ item, position: random.next() }));
-  drawn.sort((a, b) => a.position - b.position);
-  return drawn.slice(0, count).map(({ item }) => item);
-}
-
-function oneOf(random: Random, numbers: readonly number[]): number {
-  const [number] = pick(random, numbers, 1);
-  assert.ok(number !== undefined);
-  return number;
 }

@@ -6,7 +6,7 @@ import { NODES, SITUATIONS } from "./situations.ts";
 
 /** Twice the longest wait that Herald allows itself: the hold during an announced restart. */
 const BUDGET_MS = 40_000;
-/** The benchmark runs all situations. test/lab/leadership/ has stricter tests of such faults. */
+/** The benchmark runs all situations. test/lab/leadership/ and harmless events test these. */
 const TESTED_ELSEWHERE = [
   "power-loss",
   "pod-power-loss",

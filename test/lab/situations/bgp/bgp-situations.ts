@@ -29,7 +29,7 @@ export const BGP_NODE_SITUATIONS: readonly Situation[] = [
     fault: (scene) => beNotReady(scene, "node1", 22_000),
   },
   { ...overBgp("crash", "a speaker crashes and restarts"), mayCut: "all" },
-  overBgp("pause", "a node with one of two pods pauses for 2 s"),
+  { ...overBgp("pause", "a node with one of two pods pauses for 2 s"), mayCut: "none" },
   { ...overBgp("upgrade", "a rolling update replaces the speakers"), mayCut: "all" },
   overBgp("stuck-upgrade", "an upgrade is stuck, because a new speaker doesn't start"),
 ];

@@ -14,6 +14,8 @@ export const ROUTER = CLIENT;
 /** A host in another subnet. Only the router's routes lead from it to the VIPs. */
 export const REMOTE_CLIENT = "remote";
 
+const ADDRESSES_AND_PORTS = 0x37;
+
 /** A routing daemon on `ROUTER`. */
 export interface Router {
   start(): Promise<void>;
@@ -103,15 +105,22 @@ async function routeOverBgp(scene: SituationScene, router: Router, peer: Peer): 
   for (const node of lab.nodes) {
     await lab.exec(node, ["conntrack", "--delete", "--src=198.51.100.2"]);
   }
-  // Otherwise, Linux sends everything from one address over the same node.
-  await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 1);
+  // By default, Linux sends everything from one address over the same node. The policy 1 would
+  // use the hash of the client's socket, which a veth passes on, and a retransmission changes.
+  await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_fields", ADDRESSES_AND_PORTS);
+  await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 3);
   scene.onUndo(() => router.stop());
   await router.start();
   const kinds = "bgppeers,bgpadvertisements,bfdprofiles";
   scene.onUndo(() => lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]));
+  await lab.apply(bgpManifests(peer));
+}
+
+/** The BGPPeer and the BGPAdvertisement, which are both named `router`. */
+export function bgpManifests(peer: Peer): string {
   const metadata = { name: "router", namespace: HERALD_NAMESPACE };
   const advertisement = { apiVersion: "metallb.io/v1beta1", kind: "BGPAdvertisement", metadata };
-  await lab.apply(`${manifestOf(peer)}\n---\n${JSON.stringify(advertisement)}`);
+  return `${manifestOf(peer)}\n---\n${JSON.stringify(advertisement)}`;
 }
 
 /** Changes these fields in the spec of the BGPPeer. */

@@ -34,44 +34,52 @@ const REPEATS = 3;
 /** Time between two repetitions. */
 const CALM_MS = 3_000;
 
+/** Sessions that return one after another change the next hops, and so cut connections. */
 const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-resets",
     title: "BGP: FRR resets its sessions three times",
+    mayCut: "a tenth",
     fault: (_scene, frr) => repeat(() => frr.run("clear bgp *")),
   },
   {
     name: "bgp-resets-static",
     title: "BGP: FRR resets the sessions of its static neighbors three times",
+    mayCut: "a tenth",
     router: frrWithStaticNeighbors,
     fault: (_scene, frr) => repeat(() => frr.run("clear bgp *")),
   },
   {
     name: "bgp-resets-bird",
     title: "BGP: BIRD resets its sessions three times",
+    mayCut: "a tenth",
     router: birdOf,
     fault: (_scene, bird) => repeat(() => bird.run('restart "node*"')),
   },
   {
     name: "bgp-frr-restarts",
     title: "BGP: FRR restarts",
+    mayCut: "all",
     fault: (_scene, frr) => restart(frr, 0),
   },
   {
     name: "bgp-bird-restarts",
     title: "BGP: BIRD restarts",
+    mayCut: "all",
     router: birdOf,
     fault: (_scene, bird) => restart(bird, 0),
   },
   {
     name: "bgp-router-away",
     title: "BGP: BIRD stops for 13 s, until shortly before MetalLB's next attempt",
+    mayCut: "all",
     router: birdOf,
     fault: (_scene, bird) => restart(bird, 13_000),
   },
   {
     name: "bgp-router-pauses",
     title: "BGP with a hold time of 9 s: BIRD pauses for 20 s",
+    mayCut: "all",
     peer: "guide",
     router: birdOf,
     fault: ({ lab }) => new Bird(lab, ROUTER).pause(20_000),
@@ -79,11 +87,13 @@ const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-router-link",
     title: "BGP: the router's link goes down three times, for 1 s each",
+    mayCut: "all",
     fault: (scene) => flap(scene, ROUTER),
   },
   {
     name: "bgp-router-link-bfd",
     title: "BGP with BFD: the router's link goes down three times, for 1 s each",
+    mayCut: "all",
     peer: "bfd",
     fault: (scene) => flap(scene, ROUTER),
   },
@@ -95,18 +105,21 @@ const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-node-link-bfd",
     title: "BGP with BFD: a node's link goes down three times, for 1 s each",
+    mayCut: "all",
     peer: "bfd",
     fault: (scene) => flap(scene, "node2"),
   },
   {
     name: "bgp-router-setting",
     title: "BGP: a new setting of FRR resets its neighbors",
+    mayCut: "a tenth",
     router: frrWithStaticNeighbors,
     fault: (_scene, frr) => configureNeighbors(frr, "neighbor nodes ebgp-multihop 2"),
   },
   {
     name: "bgp-neighbors-shut-down",
     title: "BGP: FRR's neighbors are shut down for 2 s",
+    mayCut: "all",
     router: frrWithStaticNeighbors,
     async fault(_scene, frr) {
       await configureNeighbors(frr, "neighbor nodes shutdown");
@@ -120,7 +133,6 @@ const SITUATIONS: readonly RouterSituation[] = [
     mayCut: "a tenth",
     async fault(scene, frr) {
       await editPeer(scene, { holdTime: "9s" });
-      // MetalLB and Herald both reset their sessions, which is the only way to change it.
       await eventually(
         async () => {
           const sessions = String(await frr.run("show bgp neighbors"));

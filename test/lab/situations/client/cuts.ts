@@ -9,11 +9,16 @@ export const OPEN_CONNECTIONS = 60;
 
 export interface CutRule {
   /**
-   * The open connections that may break. The default is none. `busiest node` and `through` mean
+   * The open connections that may break. The default is `none`. `busiest node` and `through` mean
    * those that use these nodes when the fault starts. With BGP, that allows all, because a router
    * that loses a next hop also moves the connections of the others.
    */
-  readonly mayCut?: "all" | "a tenth" | "busiest node" | { readonly through: readonly string[] };
+  readonly mayCut?:
+    | "none"
+    | "all"
+    | "a tenth"
+    | "busiest node"
+    | { readonly through: readonly string[] };
   /** The fault restarts speakers, and they keep their VIPs if they're back within this time. */
   readonly holdMs?: number;
 }

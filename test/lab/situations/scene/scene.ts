@@ -2,7 +2,7 @@ import { BACKEND_HOST, CONTROL_HOST } from "../../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
 import { CLIENT, type Lab } from "../../../../lab/lab.ts";
-import { advertisement, pool } from "../../../../lab/resources.ts";
+import { advertisement, nodeNamed, pool } from "../../../../lab/resources.ts";
 import { expectErrors } from "../../logged-errors.ts";
 import { leadersOf, outputOf } from "../client/wire.ts";
 import { type Testbed, WEB } from "./testbed.ts";
@@ -97,28 +97,17 @@ export class SituationScene {
 
   /** Creates the pool and the L2Advertisement. They stay until `deleteServices`. */
   async createPool(): Promise<void> {
-    const cidrs = this.vips.map((vip) => (vip.includes(":") ? `${vip}/128` : `${vip}/32`));
-    await this.lab.apply(pool(NAME, cidrs) + this.#advertisement());
+    await this.lab.apply(this.#pool());
+  }
+
+  /** All that `createPool` and `createServices` create, each followed by a line `---`. */
+  manifests(): string {
+    const services = this.#services().map((service) => `${JSON.stringify(service)}\n---\n`);
+    return this.#pool() + services.join("");
   }
 
   async createServices(): Promise<void> {
-    const spec = {
-      type: "LoadBalancer",
-      ipFamilyPolicy: this.#options.ipv4Only === true ? "SingleStack" : "RequireDualStack",
-      allocateLoadBalancerNodePorts: false,
-      selector: { app: WEB },
-      ports: [{ port: 80, targetPort: 8080 }],
-      ...this.#options.spec,
-    };
-    const services = this.services.map((name) => {
-      return {
-        apiVersion: "v1",
-        kind: "Service",
-        metadata: { name, labels: { [NAME]: "" } },
-        spec,
-      };
-    });
-    const batches = Map.groupBy(services, (_, index) => Math.floor(index / BATCH_SIZE));
+    const batches = Map.groupBy(this.#services(), (_, index) => Math.floor(index / BATCH_SIZE));
     const creations = [...batches.values()].map((items) => {
       const input = JSON.stringify({ apiVersion: "v1", kind: "List", items });
       return this.lab.kubectl(["create", "--validate=false", "-f", "-"], { input });
@@ -141,10 +130,16 @@ export class SituationScene {
     await this.shell(CLIENT, "ip neigh flush all");
   }
 
-  /** Replaces the spec of the L2Advertisement until `undo`. */
-  async advertise(spec: Readonly<Record<string, unknown>>): Promise<void> {
-    this.onUndo(() => this.lab.apply(this.#advertisement()));
-    await this.lab.apply(advertisement(NAME, spec));
+  /** Lets only these nodes announce the VIPs, until `undo`. */
+  async selectNodes(nodes: readonly string[]): Promise<void> {
+    const resource = this.mode === "bgp" ? "bgpadvertisement/router" : `l2advertisement/${NAME}`;
+    const select = (selected: readonly string[]): Promise<string> => {
+      const patch = JSON.stringify({ spec: { nodeSelectors: selected.map(nodeNamed) } });
+      const args = ["patch", resource, "-n", HERALD_NAMESPACE, "--type=merge", "-p", patch];
+      return this.lab.kubectl(args);
+    };
+    this.onUndo(() => select([]));
+    await select(nodes);
   }
 
   /** Runs shell commands on a host or on `switch`. The first one that fails is an error. */
@@ -195,6 +190,26 @@ export class SituationScene {
   async busiestNode(): Promise<string> {
     if (this.mode === "bgp") return "node1";
     return mostFrequent([...(await this.leaders()).values()]);
+  }
+
+  #pool(): string {
+    const cidrs = this.vips.map((vip) => (vip.includes(":") ? `${vip}/128` : `${vip}/32`));
+    return pool(NAME, cidrs) + this.#advertisement();
+  }
+
+  #services(): object[] {
+    const spec = {
+      type: "LoadBalancer",
+      ipFamilyPolicy: this.#options.ipv4Only === true ? "SingleStack" : "RequireDualStack",
+      allocateLoadBalancerNodePorts: false,
+      selector: { app: WEB },
+      ports: [{ port: 80, targetPort: 8080 }],
+      ...this.#options.spec,
+    };
+    return this.services.map((name) => {
+      const metadata = { name, labels: { [NAME]: "" } };
+      return { apiVersion: "v1", kind: "Service", metadata, spec };
+    });
   }
 
   #advertisement(): string {

@@ -1,0 +1,151 @@
+/** Events that break nothing. A round has one of each kind. Its seed sets times and details. */
+import { eventually } from "../../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { pause } from "../../../lab/poll.ts";
+import { pool } from "../../../lab/resources.ts";
+import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import { service } from "../walkthrough/manifests.ts";
+import { behindRouter, bgpManifests } from "./bgp/routed-network.ts";
+import { oneOf, pick } from "./scene/draw.ts";
+import { beNotReady } from "./scene/faults.ts";
+import { type Mode, SETUP_MS, type SituationScene } from "./scene/scene.ts";
+import { WEB } from "./scene/testbed.ts";
+import type { Situation } from "./situation.ts";
+
+/** Returns the event that reverts it, if there is one. */
+type HarmlessEvent = (scene: SituationScene, random: Random) => Promise<Revert | undefined>;
+type Revert = () => Promise<unknown>;
+
+const EVENTS: readonly HarmlessEvent[] = [
+  applyUnchanged,
+  writeDefaults,
+  editMetadata,
+  addOtherServices,
+  restartControllers,
+];
+
+/** Longer than speakers wait before they act on a Node that is NotReady. */
+const NOT_READY_MS = 18_000;
+const IN_HERALD = ["-n", HERALD_NAMESPACE];
+
+/** By resource, the defaults that the API server doesn't fill in. */
+const DEFAULTS: Readonly<Record<Mode, Readonly<Record<string, object>>>> = {
+  layer2: {
+    "l2advertisement/scene": {
+      ipAddressPools: [],
+      nodeSelectors: [],
+      serviceSelectors: [],
+      preferredNodeSelectors: [],
+      interfaces: [],
+    },
+  },
+  bgp: {
+    "bgppeer/router": {
+      holdTime: "90s",
+      keepaliveTime: "30s",
+      nodeSelectors: [],
+      password: "",
+      vrf: "",
+      ebgpMultiHop: false,
+      enableGracefulRestart: false,
+    },
+    "bgpadvertisement/router": { peers: [], communities: [], localPref: 0, weightByPods: false },
+  },
+};
+
+/** While one Node is NotReady, the other events happen and are reverted, so that they overlap. */
+export function harmlessSituation(seed: number, mode: Mode): Situation {
+  const situation: Situation = {
+    name: `seed ${seed}`,
+    title: `harmless events in ${mode} mode`,
+    async fault(scene) {
+      const random = seededRandom(seed);
+      const node = oneOf(random, mode === "bgp" ? scene.lab.nodes : await leadingNodes(scene));
+      const events = EVENTS.map((event) =>
+        play(event, scene, seededRandom(random.next() * 2 ** 32)),
+      );
+      // The scene must not be undone while an event still runs.
+      const all = [...events, beNotReady(scene, node, NOT_READY_MS)];
+      await Promise.allSettled(all);
+      await Promise.all(all);
+    },
+    watchSeconds: 2,
+  };
+  return mode === "bgp" ? behindRouter(situation, { peer: "default" }) : situation;
+}
+
+async function play(event: HarmlessEvent, scene: SituationScene, random: Random): Promise<void> {
+  await pause(random.next() * 8000);
+  const revert = await event(scene, random);
+  await pause(1000 + random.next() * 4000);
+  await revert?.();
+}
+
+/** kubectl fails if Herald or another event changes or deletes an object at the same time. */
+function retry(lab: Lab, args: readonly string[], input = ""): Promise<string> {
+  const what = `kubectl ${args.join(" ")}`;
+  return eventually(() => lab.kubectl(args, { input }), { timeoutMs: SETUP_MS, what });
+}
+
+async function leadingNodes(scene: SituationScene): Promise<string[]> {
+  return [...new Set((await scene.leaders()).values())].toSorted();
+}
+
+/** As GitOps tools do. `replace` also removes the annotations that Herald has added. */
+async function applyUnchanged(scene: SituationScene, random: Random): Promise<undefined> {
+  const verb = oneOf(random, ["apply", "apply --server-side --force-conflicts", "replace"]);
+  const input = scene.manifests() + (scene.mode === "bgp" ? bgpManifests("default") : "");
+  await retry(scene.lab, [...verb.split(" "), "-f", "-"], input);
+}
+
+async function writeDefaults({ lab, mode }: SituationScene, random: Random): Promise<Revert> {
+  const write = async (valueOf: (value: unknown) => unknown): Promise<void> => {
+    for (const [resource, defaults] of Object.entries(DEFAULTS[mode])) {
+      const fields = Object.entries(defaults).map(([name, value]) => [name, valueOf(value)]);
+      const patch = JSON.stringify({ spec: Object.fromEntries(fields) });
+      await lab.kubectl(["patch", resource, ...IN_HERALD, "--type=merge", "-p", patch]);
+    }
+  };
+  await write((value) => (random.next() < 0.7 ? value : null));
+  return () => write(() => null);
+}
+
+async function editMetadata({ lab }: SituationScene, random: Random): Promise<Revert> {
+  const verb = oneOf(random, ["label", "annotate"]);
+  const groups = [
+    ["nodes"],
+    ["namespaces,services"],
+    ["ipaddresspools,l2advertisements,bgpadvertisements,bgppeers", ...IN_HERALD],
+    ["secrets,pods", ...IN_HERALD],
+  ];
+  const chosen = pick(random, groups, 2);
+  const edit = (change: string): Promise<unknown> =>
+    Promise.all(
+      chosen.map((group) => retry(lab, [verb, ...group, "--all", "--overwrite", change])),
+    );
+  await edit("example.org/team=blue");
+  return () => edit("example.org/team-");
+}
+
+/** They get a pool of their own, which the scene's advertisement selects too. */
+async function addOtherServices(scene: SituationScene, random: Random): Promise<Revert> {
+  const { lab, mode } = scene;
+  const cidr = mode === "bgp" ? "192.168.11.0/24" : "172.20.251.0/24";
+  const services = Array.from({ length: oneOf(random, [1, 4, 8]) }, (_, index) =>
+    service({ name: `other-${index}`, backend: WEB }),
+  ).join("---\n");
+  const input = `${services}---\n${pool("other", [cidr])}`;
+  const remove: Revert = () => lab.kubectl(["delete", "--ignore-not-found", "-f", "-"], { input });
+  scene.onUndo(remove);
+  await lab.apply(input);
+  const hasAddress = "--for=jsonpath={.status.loadBalancer.ingress}";
+  await lab.kubectl(["wait", hasAddress, "--timeout=90s", "service/other-0"]);
+  return remove;
+}
+
+async function restartControllers({ lab }: SituationScene): Promise<undefined> {
+  const selector = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
+  await lab.kubectl(["delete", "pods", ...IN_HERALD, `--selector=${selector}`]);
+  await lab.kubectl(["rollout", "status", "deployment/controller", ...IN_HERALD]);
+}
