@@ -8,6 +8,7 @@ import {
   pod,
   resource,
   service,
+  snapshotWith,
   speakerStatus,
   unreadyEndpoints,
 } from "../lib/diagnosis/cluster/snapshot-fake.ts";
@@ -15,6 +16,8 @@ import type { Snapshot } from "../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError } from "../lib/kube/client.ts";
 import { FakeKubeClient } from "../lib/kube/fake/client-fake.ts";
 import {
+  admissionPolicies,
+  admissionPolicyBindings,
   configMaps,
   daemonSets,
   deployments,
@@ -249,6 +252,23 @@ describe("kubectl herald doctor", () => {
     };
     client.put(daemonSets, { metadata: { namespace: "kube-system", name: "svclb-1", labels } });
     expect((await herald("doctor", {}, { client })).out).toMatch(says);
+  });
+
+  test.each([
+    ["=true", true, "Deny", /^No problems found.*the controller's admission policy/s],
+    ["=true", true, "Audit", /SlowRecovery\n.*has no binding/],
+    ["=true", true, undefined, /SlowRecovery\n.*has no binding/],
+    ["", false, "Deny", /SlowRecovery\n.*ValidatingAdmissionPolicy is missing/],
+    ["=false", false, undefined, /^No problems found/],
+  ])("with marks%s, a policy (%s), and the action %s", async (value, hasPolicy, action, says) => {
+    const client = new FakeKubeClient();
+    const metadata = { name: "metallb-system-herald-controller-pod-status" };
+    const spec = { policyName: metadata.name, validationActions: [action] };
+    if (hasPolicy) client.put(admissionPolicies, { metadata });
+    if (action !== undefined) client.put(admissionPolicyBindings, { metadata, spec });
+    const containers = [{ name: "controller", args: [`--mark-down-node-pods${value}`] }];
+    const pods = [...snapshotWith().pods, { ...pod("controller", "node2"), spec: { containers } }];
+    expect((await herald("doctor", { pods }, { client })).out).toMatch(says);
   });
 
   test("names the node whose port is closed, and not the first one that notices", async () => {

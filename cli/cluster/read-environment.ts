@@ -8,6 +8,8 @@ import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { isForbidden, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import { findMetalLb } from "../../lib/kube/coexistence.ts";
 import {
+  admissionPolicies,
+  admissionPolicyBindings,
   bfdProfiles,
   bgpAdvertisements,
   bgpPeers,
@@ -20,10 +22,11 @@ import {
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
+import { podsOf } from "../../lib/status/herald-pods.ts";
 
 /**
  * How long a result is reused (milliseconds). A busy cluster changes many times per second, and a
- * read takes ten requests.
+ * read takes a dozen requests.
  */
 const MAX_AGE_MS = 10_000;
 
@@ -97,6 +100,9 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
     // Ask again, because a snapshot has an empty list both for a missing CRD and for no objects.
     client.list(speakerStatuses, { namespace: snapshot.namespace }).then(() => false, isNotFound),
   ]);
+  const admission = marksPods(snapshot)
+    ? await allowed("the controller's admission policy", readAdmission(client))
+    : undefined;
   const kubeProxy = proxy?.data?.["config.conf"];
   return {
     environment: {
@@ -105,6 +111,7 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
       metalLb: metalLb?.metadata,
       systemDaemonSets: system?.items ?? [],
       lacksSpeakerStatusCrd,
+      admission,
       pools: snapshot.pools,
       networks: { nodes: snapshot.nodes, serviceCidrs: cidrs?.items ?? [] },
     },
@@ -113,4 +120,18 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
     checked: checked.filter((what) => what !== KUBE_PROXY || kubeProxy !== undefined).sort(),
     forbidden: forbidden.sort(),
   };
+}
+
+function marksPods({ pods }: Snapshot): boolean {
+  return podsOf(pods, "controller")
+    .flatMap(({ spec }) => spec?.containers ?? [])
+    .some(({ args = [] }) => args.some((arg) => /^--mark-down-node-pods(=true)?$/.test(arg)));
+}
+
+async function readAdmission(client: KubeClient): Promise<Environment["admission"]> {
+  const [policies, bindings] = await Promise.all([
+    client.list(admissionPolicies),
+    client.list(admissionPolicyBindings),
+  ]);
+  return { policies: policies.items, bindings: bindings.items };
 }

@@ -125,15 +125,15 @@ function stranger(): unknown {
 }
 
 /**
- * The chart's ServiceAccounts and RBAC rules, and the admission policy without which a controller
- * marks no pods. They come from the snapshot that a test keeps current, so a lab needs no Helm.
+ * The chart's ServiceAccounts and RBAC rules, and its admission policies. They come from the
+ * snapshot that a test keeps current, so a lab needs no Helm.
  */
 function chartPermissions(): unknown[] {
   const rendered = readFileSync(join(CHECKOUT, "test/chart/snapshots/defaults.yaml"), "utf8");
   return rendered
     .replaceAll("herald-memberlist", SECRET_NAME)
     .split(/^---\n/m)
-    .filter((document) => /^# Source: .*\/(service-account|rbac|pod-policy)\.yaml/.test(document))
+    .filter((document) => /^# Source: .*\/(service-account|rbac|\w+-policy)\.yaml/.test(document))
     .map((document) => load(document));
 }
 

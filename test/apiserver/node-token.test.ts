@@ -178,6 +178,31 @@ describe.skipIf(missing !== undefined)(withSkipReason("one node's token", missin
     await report(attacker, "evil", type);
   });
 
+  test.each(PER_NODE)("can't keep the name of another node's $kind", async (type) => {
+    const theirs = await report(victim, VICTIM, type);
+    const take = (finalizers: readonly string[]): Promise<string> => {
+      const metadata = { labels: { "metallb.io/node": "evil" }, finalizers };
+      return outcome(attacker.patch(type, theirs, { metadata }, APPLY));
+    };
+    await attacker.delete(type, theirs);
+    expect([await take(["a.example/b"]), await take([]), await take(["a.example/b"])]).toEqual([
+      REJECTED,
+      "allowed",
+      REJECTED,
+    ]);
+    // The API server itself adds a finalizer, which stays while the object has a dependent.
+    const foreground = "--cascade=foreground --wait=false";
+    await kubectl(`delete ${type.plural} ${theirs.name} ${foreground}`);
+    await report(victim, VICTIM, type);
+  });
+
+  test("can update its report after an administrator has added a finalizer", async () => {
+    const own = await report(attacker, "evil", serviceL2Statuses);
+    await admin.patch(serviceL2Statuses, own, { metadata: { finalizers: ["a.example/b"] } });
+    const metadata = { labels: { more: "yes" } };
+    expect(await outcome(attacker.patch(serviceL2Statuses, own, { metadata }))).toBe("allowed");
+  });
+
   test("can add its own connection test to the leader's status, and nothing else", async () => {
     const theirs = await report(victim, VICTIM, serviceL2Statuses);
     const write = (client: KubeClient, status: object): Promise<string> =>

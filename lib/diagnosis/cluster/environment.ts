@@ -12,6 +12,10 @@ export interface Environment {
   /** The DaemonSets in kube-system. */
   readonly systemDaemonSets: readonly KubeObject[];
   readonly lacksSpeakerStatusCrd: boolean;
+  /** Undefined if no controller marks pods, or if the user may not read them. */
+  readonly admission?:
+    | { readonly policies: readonly KubeObject[]; readonly bindings: readonly CustomResource[] }
+    | undefined;
   readonly pools: readonly CustomResource[];
   readonly networks: ClusterNetworks;
 }

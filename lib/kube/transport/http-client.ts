@@ -280,7 +280,12 @@ class HttpKubeClient implements HttpClient {
     await this.#write({
       method: "DELETE",
       path: objectPath(type, name),
-      body: JSON.stringify({ apiVersion: "v1", kind: "DeleteOptions" }),
+      // Without this policy, an earlier deletion in the foreground could keep the object forever.
+      body: JSON.stringify({
+        apiVersion: "v1",
+        kind: "DeleteOptions",
+        propagationPolicy: "Background",
+      }),
     });
   }
 
