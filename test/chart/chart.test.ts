@@ -190,6 +190,8 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
 
   test("lets Prometheus find the pods through ServiceMonitors, and read their metrics", () => {
     const objects = renderedObjects(chartCase("service-monitors"));
+    const authorization = { credentials: { name: "herald-metrics-reader" } };
+    expect(JSON.stringify(objects)).not.toContain("bearerToken");
     for (const [program, tlsConfig] of [
       ["controller", { insecureSkipVerify: true }],
       ["speaker", { insecureSkipVerify: false, serverName: "speaker" }],
@@ -197,9 +199,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
       const name = `herald-${program}-monitor-service`;
       expect(find(objects, "ServiceMonitor", `herald-${program}-monitor`).spec).toMatchObject({
         selector: { matchLabels: { name } },
-        endpoints: [
-          { port: "metricshttps", scheme: "https", bearerTokenFile: expect.any(String), tlsConfig },
-        ],
+        endpoints: [{ port: "metricshttps", scheme: "https", authorization, tlsConfig }],
       });
       expect(find(objects, "Service", name)).toMatchObject({
         metadata: { labels: { name } },
@@ -211,7 +211,9 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     }
     const binding = { subjects: [{ name: "prometheus", namespace: "monitoring" }] };
     const reader = "metallb-system:herald-metrics-reader";
-    expect(find(objects, "ClusterRoleBinding", reader)).toMatchObject(binding);
+    expect(find(objects, "ClusterRoleBinding", reader)).toMatchObject({
+      subjects: [authorization.credentials, ...binding.subjects],
+    });
     expect(find(objects, "RoleBinding", "herald-prometheus")).toMatchObject(binding);
   });
 
@@ -220,7 +222,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     const plain = { args: expect.arrayContaining(["--metrics-plain=true"]) };
     const workloads = objects.filter(({ spec }) => spec?.template);
     expect(workloads.map(containerOf)).toMatchObject([plain, plain]);
-    expect(JSON.stringify(objects)).not.toMatch(/tokenreviews|bearerToken|"scheme":"https"/);
+    expect(JSON.stringify(objects)).not.toMatch(/tokenreviews|metrics-reader|"scheme":"https"/);
   });
 
   test.each([

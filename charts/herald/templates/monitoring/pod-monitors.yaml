@@ -26,9 +26,8 @@ spec:
     matchLabels:
       {{- include (printf "herald.%s.selectorLabels" $component) $ | nindent 6 }}
   podMetricsEndpoints:
-    # A PodMonitor can't use Prometheus' own token, so it gets another one.
     -
-      {{- include "herald.endpoint" (dict "root" $ "values" $monitor "tls" $monitor.tlsConfig "tokenSecret" (include "herald.metricsReader.name" $)) | nindent 6 }}
+      {{- include "herald.endpoint" (dict "root" $ "values" $monitor "tls" $monitor.tlsConfig) | nindent 6 }}
 {{- end }}
 {{- end }}
 {{- end }}

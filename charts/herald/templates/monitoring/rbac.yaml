@@ -2,12 +2,11 @@
 {{- if include "herald.monitored" . }}
 {{- $name := include "herald.metricsReader.name" . }}
 {{- $role := printf "%s:%s" .Release.Namespace $name }}
-{{- $token := and .Values.prometheus.podMonitor.enabled .Values.prometheus.secureMetrics }}
 {{- $prometheus := dict "kind" "ServiceAccount" "name" .Values.prometheus.serviceAccount "namespace" .Values.prometheus.namespace }}
 {{- $rights := .Values.prometheus.rbacPrometheus }}
-{{- if $token }}
+{{- if .Values.prometheus.secureMetrics }}
 ---
-# The PodMonitors use the token of this account.
+# The monitors use the token of this account.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -27,8 +26,6 @@ metadata:
   annotations:
     kubernetes.io/service-account.name: {{ $name }}
 type: kubernetes.io/service-account-token
-{{- end }}
-{{- if and .Values.prometheus.secureMetrics (or $token $rights) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -51,9 +48,7 @@ roleRef:
   kind: ClusterRole
   name: {{ $role }}
 subjects:
-  {{- if $token }}
   - {{ toJson (dict "kind" "ServiceAccount" "name" $name "namespace" .Release.Namespace) }}
-  {{- end }}
   {{- if $rights }}
   - {{ toJson $prometheus }}
   {{- end }}

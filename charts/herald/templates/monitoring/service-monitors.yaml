@@ -46,7 +46,7 @@ spec:
       name: {{ $service }}
   endpoints:
     -
-      {{- include "herald.endpoint" (dict "root" $ "values" $monitor "tls" $own.tlsConfig "tokenSecret" "") | nindent 6 }}
+      {{- include "herald.endpoint" (dict "root" $ "values" $monitor "tls" $own.tlsConfig) | nindent 6 }}
 {{- end }}
 {{- end }}
 {{- end }}
