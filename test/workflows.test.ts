@@ -32,3 +32,10 @@ test("the image, the charts, and a release wait only for `make test`", () => {
     .flatMap(({ run }) => run ?? []);
   expect(commands).toEqual([expect.stringMatching(/ make test$/)]);
 });
+
+test("the job that signs looks nothing up in the registry or the release", () => {
+  const { steps = [] } = jobsOf(".github/workflows/publish.yaml")["attach-and-sign"] ?? {};
+  const script = steps.map(({ run }) => run).join("\n");
+  expect(script).toContain("cosign sign");
+  expect(script).not.toMatch(/release download|skopeo|\$VERSION/);
+});
