@@ -111,7 +111,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-nothing",
     title: "The leader sends, but receives nothing",
-    mayCut: "busiest node",
+    // A deaf node announces all VIPs once, and their leaders correct that a moment later.
+    mayCut: "all",
     findings: ["warning NodeUnreachable"],
     async fault(scene) {
       const leader = await scene.busiestNode();
