@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { claimOf, infoOf, macOf } from "../context-fake.ts";
-import { decodeMessage, encodeMessage, type Message } from "./message.ts";
+import { decodeMessage, encodeMessage, MAX_CLAIMS, type Message } from "./message.ts";
 
 const claims = [claimOf("releasing", { successor: "b" })];
 const update = { publisher: "a", base: 0, version: 1, info: infoOf("a"), claims, removed: [] };
@@ -28,7 +28,15 @@ test.each([
   ["a long IPv6 prefix", "10.0.0.1/24", "fd00::1/129"],
   ["no prefix", "/24", ""],
   ["two prefixes", "/24", "/24/x"],
+  ["a flood of values", '"sender"', `"new":[${"0,".repeat(200_000)}0],"sender"`],
   ["a MAC address that isn't one", macOf("a"), "x"],
 ])("a speaker refuses a message with %s", (_, part, replacement) => {
   expect(decodeWith(part, replacement)).toBeUndefined();
+});
+
+test("a speaker reads the longest list of claims", () => {
+  const claim = claimOf("releasing", { successor: "b", mac: macOf("b") });
+  const all = { ...update, claims: Array.from({ length: MAX_CLAIMS }, () => claim) };
+  const text = encodeMessage({ ...message, body: { kind: "update", update: all } });
+  expect(decodeMessage(text)?.body).toHaveProperty("update.claims.length", MAX_CLAIMS);
 });
