@@ -74,6 +74,15 @@ test("gives everything of one node away, and moves nothing else", () => {
   ).toEqual(["10.0.0.1 node1 node3", "10.0.0.2 node1 node3", "10.0.0.3 node1 node3"]);
 });
 
+test("drains a node whose kubelet is silent, because it keeps its addresses", () => {
+  const nodes = [node("node1", {}, { Ready: "Unknown" }), node("node2")];
+  const pods = [
+    { ...pod("speaker", "node1"), status: { phase: "Unknown" } },
+    pod("speaker", "node2"),
+  ];
+  expect(planRebalance(uneven({ nodes, pods }), "node1")).toHaveLength(3);
+});
+
 test("gives nothing to a cordoned node, which may be about to stop", () => {
   const nodes = [node("node1"), node("node2"), { ...node("node3"), spec: { unschedulable: true } }];
   expect(planRebalance(uneven({ nodes }))).toEqual([]);
