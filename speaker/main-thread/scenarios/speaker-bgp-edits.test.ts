@@ -123,6 +123,14 @@ test("a router that refuses right after a reset doesn't cost the connectTime", a
   expect(cluster.router.connections).toHaveLength(2);
 });
 
+test("the quick attempts after a reset don't use up those of every second", async () => {
+  cluster.router.refusal = "connection reset";
+  await edit({ holdTime: "9s" }, 10_000);
+  cluster.router.refusal = undefined;
+  await cluster.clock.advance(1_000);
+  expect(cluster.router.connections).toHaveLength(2);
+});
+
 test("a clash of router IDs advises routerID, and not another source address", async () => {
   const addresses = [{ type: "InternalIP", address: "10.0.0.1" }];
   cluster.api.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
