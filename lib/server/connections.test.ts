@@ -1,13 +1,15 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
-import { connect, type Socket } from "node:net";
+import { connect, Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import {
   CLIENT_TIMEOUT_MS,
+  Connections,
   type HttpResponse,
   HttpService,
   MAX_CONNECTIONS,
+  MAX_NEW_PER_SECOND,
   MAX_REQUESTS,
   SLICE_BYTES,
   SLICES_PER_TURN,
@@ -69,7 +71,7 @@ async function reply(socket: Socket): Promise<string> {
 
 const never = (): Promise<HttpResponse> => new Promise(() => {});
 
-test.each([GET, GET.replace("\r\n", "\r\nexpect: more\r\n")])(
+test.each([GET, GET.replace("\r\n", "\r\nexpect: more\r\n"), "GET / HTTP/1.1\r\n\r\n"])(
   "closes a connection that sends a request before the last one is answered: %j",
   async (request) => {
     const { open, closed, requests } = await start(never);
@@ -139,6 +141,18 @@ test("works on a limited number of requests, also if their clients have left", a
   expect(await reply(await open(GET))).toMatch(/^HTTP\/1.1 503/);
   release.resolve(OK);
   expect(await reply(await open(GET))).toMatch(/^HTTP\/1.1 200/);
+});
+
+test("a client that opens too many connections is refused for the rest of the second", async () => {
+  const clock = new FakeClock();
+  const connections = new Connections(clock);
+  const admits = (value: string): boolean =>
+    connections.admit(Object.defineProperty(new Socket(), "remoteAddress", { value }));
+  const flood = Array.from({ length: MAX_NEW_PER_SECOND + 1 }, () => admits("192.0.2.66"));
+  expect(flood.indexOf(false)).toBe(MAX_NEW_PER_SECOND);
+  expect(admits("192.0.2.1")).toBe(true);
+  await clock.advance(1_000);
+  expect(admits("192.0.2.66")).toBe(true);
 });
 
 // Only Linux has a second IPv4 address on loopback.

@@ -3,6 +3,7 @@
  * with the program's real work. So all of them get their connections, and their HTTP, from here:
  *
  * - A port has at most MAX_CONNECTIONS connections, and works on as many requests.
+ * - A client can open MAX_NEW_PER_SECOND connections in a second.
  * - In one turn of the event loop, a port parses at most SLICES_PER_TURN slices of its input.
  * - A connection carries one request at a time, and MAX_REQUESTS in all.
  * - Whenever the server waits for a client, there is a deadline.
@@ -16,6 +17,11 @@ import { StepQueue } from "../runtime/step-queue.ts";
 
 /** Maximum number of open connections of one port. */
 export const MAX_CONNECTIONS = 64;
+/**
+ * Maximum number of new connections from one address in a second. Further ones are closed unread,
+ * which is so quick that a flood doesn't keep the kubelet's probe waiting in the backlog.
+ */
+export const MAX_NEW_PER_SECOND = 100;
 /** Maximum number of requests on one connection. Unread responses take the kernel's memory. */
 export const MAX_REQUESTS = 100;
 /** This many bytes hold at most about 50 requests, TLS records, or other things that take time. */
@@ -41,6 +47,24 @@ export function text(code: number, body: string): HttpResponse {
 export class Connections {
   /** With their clients' addresses, the oldest first. */
   readonly #open = new Map<Socket, string | undefined>();
+  readonly #clock: Clock;
+  /** By address: the new connections in the present second. */
+  #recent = { second: 0, counts: new Map<string | undefined, number>() };
+
+  constructor(clock: Clock = systemClock) {
+    this.#clock = clock;
+  }
+
+  /** Returns false if it has closed the connection, because its client opens too many. */
+  admit(socket: Socket): boolean {
+    const second = Math.floor(this.#clock.now() / 1000);
+    if (second !== this.#recent.second) this.#recent = { second, counts: new Map() };
+    const count = (this.#recent.counts.get(socket.remoteAddress) ?? 0) + 1;
+    this.#recent.counts.set(socket.remoteAddress, count);
+    if (count > MAX_NEW_PER_SECOND) socket.destroy();
+    else this.add(socket);
+    return count <= MAX_NEW_PER_SECOND;
+  }
 
   /**
    * If there are too many, closes the oldest one of the client that has the most. Refusing the new
@@ -76,8 +100,11 @@ export interface HttpServiceOptions {
 /** Serves HTTP or HTTPS on the connections that it's given. */
 export class HttpService {
   readonly #options: HttpServiceOptions;
-  /** Node.js's servers never listen, but take any stream as a connection. */
-  readonly #http = createServer({ keepAliveTimeout: 0 });
+  /**
+   * Node.js's servers never listen, but take any stream as a connection. It would answer a request
+   * without a `Host` header itself, without these limits.
+   */
+  readonly #http = createServer({ keepAliveTimeout: 0, requireHostHeader: false });
   readonly #tls: ReturnType<typeof createTlsServer> | undefined;
   readonly #clients = new WeakMap<Duplex, Client>();
   readonly #slices = new StepQueue(SLICES_PER_TURN);
