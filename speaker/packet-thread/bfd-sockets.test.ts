@@ -5,7 +5,7 @@ import type { FromPacketThread } from "../both-threads/thread-protocol.ts";
 import { FakePoller } from "../linux/poll-fake.ts";
 import type { BfdReceiver, ReceivedBfdPacket } from "../linux/sockets/bfd-socket.ts";
 import { SysError } from "../linux/sys-error.ts";
-import { BfdSockets } from "./bfd-sockets.ts";
+import { BfdSockets, REPORT_LIMIT } from "./bfd-sockets.ts";
 
 const PROFILE = {
   name: "fast",
@@ -126,6 +126,23 @@ describe("the BFD sessions of a node", () => {
     expect(node.states.at(-1)).toBe("Down (failure)");
     expect(node.states.filter((state) => state.endsWith("(failure)"))).toHaveLength(1);
     expect(node.io.counters()[0]?.packetsReceived).toBeGreaterThan(30);
+  });
+
+  test("report a flood of forged packets only a few times, and then the last state", () => {
+    node.io.replace([watch(router.address)], now);
+    run(3_000);
+    node.posted.length = 0;
+    // AdminDown and Down in turn, without the node's discriminator. RFC 5880 section 4.1.
+    const forged = (state: number): Buffer =>
+      Buffer.from(`20${state * 4}003180000000100000000${"000f4240".repeat(3)}`, "hex");
+    for (let count = 0; count < 1_000; count++) {
+      node.queues.get("3784")?.push({ from: router.address, ttl: 255, bytes: forged(count % 2) });
+    }
+    run(100);
+    expect(node.io.counters()[0]?.downEvents).toBeGreaterThan(100);
+    expect(node.posted.length).toBeLessThanOrEqual(REPORT_LIMIT.perSecond);
+    run(5_000);
+    expect(node.states.at(-1)).toMatch(/^Up/);
   });
 
   test("read what has arrived before they report a failure, if this thread was late", () => {
