@@ -71,9 +71,9 @@ class AnnouncingNode {
     return this.wait(WAIT_FOR_COPY_MS);
   }
 
-  receive(sender: IpAddress, interfaceIndex: number, target = this.#vip): void {
+  receive(sender: IpAddress, interfaceIndex: number, target = this.#vip, mac = CLIENT_MAC): void {
     const subnets = [subnetOf(sender, 0)];
-    const request = { target, mac: CLIENT_MAC, subnets, to: undefined };
+    const request = { target, mac, subnets, to: undefined };
     this.#driver.frame(interfaceIndex, encodeNeighborRequest(request) ?? new Uint8Array());
   }
 
@@ -149,6 +149,18 @@ describe.each(FAMILIES)("an interface that doesn't announce $vip", ({ vip, pod, 
     for (let count = 1; count <= MAX_CLIENTS; count++) {
       fixture.receive(parseIpAddress(pod), SHIM.index, { family, value: value + BigInt(count) });
     }
+    expect(fixture.send("announce")).toContain("shim to client");
+  });
+
+  test("serves its clients whatever a host in another network sends", () => {
+    const fixture = new AnnouncingNode(vip, pod).lead({ isPending: true });
+    const { family, value } = parseIpAddress(lan);
+    for (let count = 1; count <= LOOKUP_LIMIT.perSecond; count++) {
+      fixture.receive({ family, value: value + (1n << 20n) + BigInt(count) }, ETH0.index);
+    }
+    expect(fixture.lead().ask(pod, SHIM)).toEqual(["shim to client"]);
+    const stranger = parseMacAddress("02:00:00:00:00:66");
+    fixture.receive(parseIpAddress(pod), ETH0.index, parseIpAddress(vip), stranger);
     expect(fixture.send("announce")).toContain("shim to client");
   });
 
