@@ -15,8 +15,10 @@ const DIGEST = `sha256:${"1".repeat(64)}`;
 
 /** The branches of a shell's `case` for the arguments of each fake. */
 const FAKES = {
-  // Like the real one, it ends with the digest: `pushList` in docker/cli's manifest/push.go.
+  // The digests are where the real one prints them: `pushList` in docker/cli's manifest/push.go,
+  // and `pushTag` in moby's distribution/push_v2.go.
   docker: `
+    push*) echo "dev: digest: sha256:22 size: 1" ;;
     "manifest push"*) printf 'Pushed ref\\n${DIGEST}\\n' ;;
     "info --format"*) echo " nas:5000 " ;;`,
   kubectl: `
@@ -67,6 +69,7 @@ test.each([
   expect(status, said).toBe(0);
   expect(said).toContain('the cluster "home" at https://192.0.2.1:6443');
   expect(calls.match(/(?<=--platform )\S+/g)).toEqual(built);
+  expect(calls).toMatch(/^docker manifest create .*herald-image@sha256:22$/m);
   const installation = calls.trim().split("\n").at(-1);
   expect(installation).toContain("--kube-context home");
   expect(installation).toContain("--values mine.yaml");
