@@ -66,6 +66,19 @@ test("a renamed session has its new name before another ends, so BFD stays up", 
   sessions.stop({ keepsRoutes: false });
 });
 
+test("deleting a BGPPeer ends its session, and leaves that of another one alone", async () => {
+  const router = new FakeRouter(64_513);
+  const { clock, sessions } = sessionsWith(router);
+  const kept = ["kept", to("172.20.0.1")] as const;
+  sessions.replace(new Map([kept, ["deleted", to("172.20.0.2")]]));
+  await clock.advance(3_000);
+  const [first] = router.connections;
+  sessions.replace(new Map([kept]));
+  await clock.advance(3_000);
+  expect(router.connections.map((each) => each === first)).toEqual([true]);
+  sessions.stop({ keepsRoutes: false });
+});
+
 test("rarely reads the node's addresses, because IPVS adds thousands", async () => {
   const router = new FakeRouter(64_513);
   const { clock, sessions } = sessionsWith(router);

@@ -128,10 +128,14 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
   });
 
   test("watches the router on an interface as soon as it has answered", async () => {
+    cluster.router.refusal = "no router on eth1";
     cluster.api.put(bgpPeers, {
       metadata: { name: "cable", namespace },
       spec: { myASN: 64_512, peerASN: 64_513, interface: "eth1", bfdProfile: "fast" },
     });
+    await cluster.clock.advance(3_000);
+    expect(thread().watched).toMatchObject([session]);
+    cluster.router.refusal = undefined;
     await cluster.clock.advance(3_000);
     expect(thread().watched).toMatchObject([{ address: "fe80::1%eth1", hops: "one" }, session]);
     thread().tell({
