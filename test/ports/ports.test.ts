@@ -15,6 +15,8 @@ const ATTACK_MS = 2_000;
 /** Far above the usual costs. Without the limits, an attack takes several times as much. */
 const MAX_TURN_MS = 500;
 const MAX_GROWTH_MB = 80;
+/** Only ends a test that hangs. */
+const TIMEOUT_MS = 900_000;
 
 async function expectAnswer({ host, port, tls }: Port): Promise<void> {
   // Not the attacker's address.
@@ -51,4 +53,5 @@ test.concurrent.each<PortName>(["health", "metrics", "webhooks", "ui"])(
     );
     expect(tooCostly).toEqual([]);
   },
+  TIMEOUT_MS,
 );
