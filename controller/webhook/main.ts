@@ -3,10 +3,10 @@
  * separate process, such requests can't delay the renewal of the Lease or fill the controller's
  * memory. `webhook-port.ts` starts and stops it, and passes it the connections.
  */
-import "../../lib/runtime/garbage-collector.ts";
 import type { Socket } from "node:net";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
+import { collectGarbageEarly } from "../../lib/runtime/garbage-collector.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { exit, onFatal } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
@@ -26,6 +26,7 @@ process.on("message", (message: ToWebhookProcess, socket) => {
   switch (message.kind) {
     case "start":
       server = createServer(message.settings);
+      collectGarbageEarly();
       report("ready");
       report("idle");
       break;

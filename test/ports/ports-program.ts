@@ -2,11 +2,11 @@
  * Serves one of Herald's ports for `ports.test.ts`. The argument is its name. Sends the parent the
  * `Port`, and answers each message with the `Cost` since the last one.
  */
-import "../../lib/runtime/garbage-collector.ts";
 import { startPageServer } from "../../cli/page/page-server.ts";
 import { createJsonServer } from "../../controller/webhook/json-server.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
+import { collectGarbageEarly } from "../../lib/runtime/garbage-collector.ts";
 import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import { listen, startHealthServer } from "../../lib/server/http-server.ts";
@@ -70,6 +70,7 @@ function cpuMs(): number {
   return (user + system) / 1000;
 }
 
+collectGarbageEarly();
 process.send?.(await PORTS[process.argv[2] as PortName]());
 const startBytes = process.memoryUsage.rss();
 let lastMs = cpuMs();
