@@ -237,6 +237,8 @@ function noteDoubled(scene: SequenceCluster): string[] {
         const common = gained.filter(
           (address) =>
             other.metadata.uid !== uid &&
+            // An IP that another class shows is assigned if it's the last one.
+            other.spec.loadBalancerClass === undefined &&
             !keyed.has(other.metadata.uid ?? "") &&
             given.get(other.metadata.uid ?? "")?.has(address) === true &&
             shows(other, address) &&
