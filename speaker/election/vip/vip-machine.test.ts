@@ -32,6 +32,7 @@ const HEALTHY: View = {
   needsProbe: true,
   isBlocked: false,
   random: () => 0,
+  mayLoseTo: () => false,
   isBeaten: () => false,
   newTerm: () => 99,
   termAboveOverruled: (term) => term,

@@ -62,7 +62,7 @@ const HARMLESS: Readonly<Record<Mode, readonly string[]>> = {
   layer2: ["no API server", "no large datagrams", "SIGKILL"],
   bgp: ["no API server", "no large datagrams", "closed port", "little CPU time"],
 };
-/** An isolated node takes all VIPs, and can announce them for a moment before it yields. */
+/** An isolated node takes all VIPs. Until it hears their leaders, it answers for them. */
 const ISOLATING = ["no carrier", "partition", "no sending", "no reception"];
 /** Time to recover, during the faults and after them. The longest hold of a crash is 4 s. */
 export const RECOVERY_MS = 20_000;

@@ -5,7 +5,7 @@
 
 import { strict as assert } from "node:assert";
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
-import type { NodeId } from "../events.ts";
+import { macOf, type NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
 import type { SimNode } from "../node.ts";
 import { START_UP_MS } from "../schedule.ts";
@@ -229,7 +229,27 @@ const partitionMeanwhile: Scenario = {
   },
 };
 
+const healedIsolation = (["sends nothing", "is cut off"] as const).map((what): Scenario => ({
+  name: `a node that ${what} for a while draws no client away from the others when it returns`,
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 4, machine });
+    const { cluster } = stage;
+    const rest = faults.others(cluster, 0);
+    const heal = (what === "is cut off" ? faults.partition : faults.cut)(cluster, [0], rest);
+    stage.run(20_000);
+    heal();
+    for (let step = 0; step < 15_000; step++) {
+      stage.run(0.1);
+      const cached = stage
+        .addresses()
+        .map((vip) => cluster.network.cachedMac(cluster.gateway, vip));
+      assert.ok(!cached.includes(macOf(0)), `the router uses it after ${step / 10} ms`);
+    }
+  },
+}));
+
 export const absenceScenarios: readonly Scenario[] = [
+  ...healedIsolation,
   ...holds,
   startsWithoutApi,
   rollout,
