@@ -13,6 +13,7 @@ import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { createSharedMetrics } from "../../../lib/server/metrics.ts";
+import { infoOf } from "../../election/context-fake.ts";
 import { answerArp } from "../../layer2/responder.ts";
 import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
@@ -203,6 +204,18 @@ test("one speaker tests the Service, and confirms a failure", async () => {
     test: { from: fixture.tests[0], result: "NoHost" },
   });
 });
+
+test.each(NODES.slice(1))(
+  "a Service is tested although %s has lost the API server",
+  async (node) => {
+    const fixture = new TesterFixture();
+    fixture.testers[NODES.indexOf(node)]?.stop();
+    const info = { ...infoOf("a"), isSynced: false };
+    for (const each of fixture.testers) each.onThreadMessage({ kind: "memberInfo", node, info });
+    await fixture.pass(8_000);
+    expect(fixture.client.peekAll(serviceL2Statuses)[0]?.status).toHaveProperty("test");
+  },
+);
 
 test("retests soon after a failure, because applications can start to listen late", async () => {
   const fixture = new TesterFixture();
