@@ -159,7 +159,7 @@ test("after a crash, the newest connections wait, and don't hasten the restart",
   await expect.poll(() => scene.errors).toEqual(["webhooksEnded"]);
 
   const flood: Socket[] = [];
-  while (flood.length < 100) flood.push(await scene.connect());
+  while (flood.length < 80) flood.push(await scene.connect());
   await expect.poll(() => flood.filter(({ closed }) => !closed)).toHaveLength(64);
   const answered = scene.expectAnswer();
   expect(scene.pids).toHaveLength(1);

@@ -136,6 +136,9 @@ function* entriesOf(lists: Partial<Snapshot>): Generator<Parameters<Cluster["cli
 }
 
 test("the controller keeps working, and forgets the statuses when they are gone", async () => {
+  // The count covers the whole process, which has run other test files.
+  const failing = (): number => [...failingKeys().values()].reduce((sum, each) => sum + each, 0);
+  const failingBefore = failing();
   const recovers = fc.asyncProperty(STATUSES, async (statuses) => {
     const cluster = new Cluster("");
     const { client, clock } = cluster;
@@ -157,7 +160,7 @@ test("the controller keeps working, and forgets the statuses when they are gone"
     const stopMarking = cluster.start({ log });
     const outcome = async (): Promise<unknown> => {
       await clock.advance(60_000);
-      expect([errors, [...failingKeys()].filter(([, count]) => count > 0)]).toEqual([[], []]);
+      expect([errors, failing()]).toEqual([[], failingBefore]);
       return client.peekAll(services).map(({ status }) => ({
         ingress: status?.loadBalancer?.ingress,
         message: status?.conditions?.find(({ type }) => type === ANNOUNCED)?.message,
