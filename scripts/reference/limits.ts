@@ -19,7 +19,7 @@ const LIMITS: readonly {
   {
     what: "Addresses that a node announces",
     limit: MAX_CLAIMS,
-    effect: "Other nodes can announce the further addresses too",
+    effect: "Further addresses can get a second leader",
   },
   { what: "Nodes with a speaker", limit: MAX_PEERS + 1, effect: "Further speakers are ignored" },
   {

@@ -35,7 +35,7 @@ export function configurationProblems({
         severity: "error",
         subject: { kind: "ConfigurationState", namespace, name },
         reason: "ConfigurationError",
-        message: `${textOf(errorSummary)}. ${EFFECT}`,
+        message: `${textOf(errorSummary).replace(/\.$/, "")}. ${EFFECT}`,
         nextStep:
           "Correct the resource that this message names. " +
           "If it names Services, add their addresses to a pool again.",
