@@ -10,8 +10,6 @@ import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Attempt, Load } from "./traffic.ts";
 
-/** An open connection without an answer for this time is cut. */
-const SILENCE_MS = 10_000;
 /** After this time, the kernel would repeat its SYN, and then back off. */
 const RECONNECT_MS = 1_000;
 
@@ -67,7 +65,7 @@ async function converse(address: string, slot: number): Promise<void> {
   for (let hasWorked = false; ; hasWorked = true) {
     const isLast = isEnding;
     const sentAt = Date.now();
-    error ??= await connection.request(SILENCE_MS);
+    error ??= await connection.request(load.silenceMs);
     print({ address, slot, sentAt, error, isCut: hasWorked && error !== undefined });
     if (error !== undefined || isLast) return connection.close();
     await sleep(load.pauseMs);

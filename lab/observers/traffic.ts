@@ -16,6 +16,8 @@ export interface Load {
   readonly timeoutMs?: number;
   /** Connections that stay open, spread over all addresses. After a cut, they reconnect. */
   readonly openConnections?: number;
+  /** An open connection without an answer for this time is cut. */
+  readonly silenceMs?: number;
   /** Time between two requests on one connection. */
   readonly pauseMs?: number;
   /** Empties the neighbor cache before new connections, as if each came from another host. */
@@ -29,6 +31,7 @@ const DEFAULTS = {
   requests: 1,
   timeoutMs: 1_000,
   openConnections: 0,
+  silenceMs: 10_000,
   pauseMs: 500,
   forgetsNeighbors: false,
   quietMs: 2_000,

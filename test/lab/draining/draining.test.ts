@@ -102,7 +102,9 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
 
   /** A busy connection to each address, so that packets are on their way whenever a VIP moves. */
   async function talk(addresses: readonly string[] = VIPS): Promise<Traffic> {
-    const load = { addresses, openConnections: addresses.length, pauseMs: 10 };
+    // A reset can come only with a late retransmission.
+    const silenceMs = WITHIN.timeoutMs;
+    const load = { addresses, openConnections: addresses.length, pauseMs: 10, silenceMs };
     const traffic = await Traffic.served(lab(), load);
     onTestFinished(async () => void (await traffic.stop()));
     return traffic;
