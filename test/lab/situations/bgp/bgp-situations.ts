@@ -23,7 +23,10 @@ export const BGP_NODE_SITUATIONS: readonly Situation[] = [
   ]),
   overBgp("reboot", "a node boots, and its kube-proxy is 10 s late"),
   overBgp("killall", "`k3s-killall.sh` runs on a node"),
-  overBgp("stopped-agent", "a node is NotReady without kube-proxy, and the pod is replaced"),
+  {
+    ...overBgp("stopped-agent", "a node is NotReady without kube-proxy, and the pod is replaced"),
+    findings: ["warning BackupRoutes"],
+  },
   {
     ...overBgp("not-ready", "a node is NotReady for 22 s, and still forwards"),
     fault: (scene) => beNotReady(scene, "node1", 22_000),
