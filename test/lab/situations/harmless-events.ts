@@ -144,8 +144,13 @@ async function addOtherServices(scene: SituationScene, random: Random): Promise<
   return remove;
 }
 
+/** The lab's controllers use their host's ports, so a new pod must wait for the old one's end. */
 async function restartControllers({ lab }: SituationScene): Promise<undefined> {
   const selector = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
-  await lab.kubectl(["delete", "pods", ...IN_HERALD, `--selector=${selector}`]);
-  await lab.kubectl(["rollout", "status", "deployment/controller", ...IN_HERALD]);
+  const deployment = ["deployment/controller", ...IN_HERALD];
+  const replicas = await lab.kubectl(["get", ...deployment, "--output=jsonpath={.spec.replicas}"]);
+  await lab.kubectl(["scale", ...deployment, "--replicas=0"]);
+  await retry(lab, ["delete", "pods", ...IN_HERALD, `--selector=${selector}`]);
+  await lab.kubectl(["scale", ...deployment, `--replicas=${replicas.trim()}`]);
+  await lab.kubectl(["rollout", "status", ...deployment]);
 }
