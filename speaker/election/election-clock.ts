@@ -9,6 +9,9 @@
  * The load is the time that the election's timeouts take. Reading packets doesn't count, or else
  * any host could delay a failover with a flood. Idle time counts against the load: a speaker that
  * is slow but keeps up, as beside a busy pod, would only fail over later.
+ *
+ * A member's kernel answers however busy its speaker is. So a silent kernel is no effect of the
+ * overload, and the clock returns to full speed for the failover.
  */
 
 import type { Instant } from "../state-machine/machine.ts";
@@ -27,6 +30,7 @@ const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
 interface Turn {
   readonly idleMs: number;
   readonly busyMs: number;
+  readonly isKernelSilent: boolean;
 }
 
 /** In all methods, `now` is the real time. */
@@ -57,14 +61,14 @@ export class ElectionClock {
    * Ends a turn of the packet thread, which has waited `idleMs` for work, and in which the
    * election's timeout has taken `busyMs`.
    */
-  endTurn({ idleMs, busyMs }: Turn, now: Instant): void {
+  endTurn({ idleMs, busyMs, isKernelSilent }: Turn, now: Instant): void {
     const passedMs = now - this.#real;
     this.#lostMs += passedMs - passedMs / this.#slowdown;
     this.#own = this.read(now);
     this.#real = now;
 
     const sparedMs = (passedMs - busyMs) * SUSTAINABLE_LOAD + idleMs * IDLE_CREDIT;
-    const leftMs = Math.max(0, this.#excessMs - sparedMs);
+    const leftMs = isKernelSilent ? 0 : Math.max(0, this.#excessMs - sparedMs);
     if (leftMs === 0) this.#lostMs = 0;
     // A single pause of the process isn't overload, however long it was.
     const addedMs = Math.min(busyMs, BURST_MS) * (1 - SUSTAINABLE_LOAD);

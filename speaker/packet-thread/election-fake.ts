@@ -17,6 +17,7 @@ import type { ElectionIo } from "./packet-loop-system.ts";
 export abstract class FakeElector implements Elector {
   readonly answers = new Map<string, Answer>();
   readonly isCutOff = false;
+  readonly isKernelSilent = false;
   identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
 
   abstract decide(input: ElectionInput, now: number): readonly ElectionOutput[];

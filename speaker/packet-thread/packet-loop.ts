@@ -175,7 +175,8 @@ export class PacketLoop {
     this.#lastTurnMs = now - begin;
     // A thread that wakes up late has waited for the CPU, and not for work.
     const idleMs = Math.min(begin, this.#wakeAt) - this.#waitsSince;
-    this.#electionClock.endTurn({ idleMs, busyMs: this.#timeoutMs }, now);
+    const { isKernelSilent } = this.#elector;
+    this.#electionClock.endTurn({ idleMs, busyMs: this.#timeoutMs, isKernelSilent }, now);
     this.#timeoutMs = 0;
     if (wasReported || this.#electionClock.lostMs < REPORT_OVERLOAD_MS) return;
     const msg =

@@ -21,6 +21,9 @@ export function wrapped(machine: Elector, wrap: Wrap): Elector {
     get isCutOff() {
       return machine.isCutOff;
     },
+    get isKernelSilent() {
+      return machine.isKernelSilent;
+    },
     get identity() {
       return machine.identity;
     },

@@ -320,11 +320,11 @@ describe("after a delay of this process", () => {
     expect(network.runUntil(800).timesOf("ping", "a")).toEqual([0, 300 + delayMs, next]);
   });
 
-  test("a member has missed only one round", () => {
+  test("a member has missed only four more rounds", () => {
     const network = new Network({ a: "alive" }).powerOff("a").runUntil(20);
     network.detector.stalled(2_000);
     network.now = 2_120;
-    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 2_940, isDown: true }]);
+    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 2_640, isDown: true }]);
   });
 });
 

@@ -12,9 +12,9 @@
  *   whatever the member's state was before.
  *
  * For the kernel, the detector counts rounds and not time, in the spirit of Lifeguard's local
- * health (Dadgar, Phillips, and Currey, 2018): a stall of this process counts as one round, so the
- * stall delays a verdict by its own length at most. A node that receives nothing may be the one
- * that has failed, so it delays its verdicts by `holdMs`.
+ * health (Dadgar, Phillips, and Currey, 2018): a stall of this process counts as a few rounds at
+ * most, so no stall leads to a verdict by itself. A node that receives nothing may be the one that
+ * has failed, so it delays its verdicts by `holdMs`.
  */
 
 import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
@@ -32,6 +32,8 @@ const MAX_DEAD_PROBES = 32;
 const MAX_PROBES = 64;
 /** A node that has received nothing for this number of probe intervals is cut off. */
 const CUT_OFF_INTERVALS = 1.5;
+/** A late round counts for all that were due since the last one, up to this number. */
+const MAX_ROUND_WEIGHT = 4;
 
 export interface FailureDetectorOptions {
   readonly membership: Membership;
@@ -97,6 +99,11 @@ export class FailureDetector {
    */
   isCutOff(now: Instant): boolean {
     return !this.isReceiving(now) || isWithin(CATCH_UP_MS, this.#reconnectedAt, now);
+  }
+
+  /** A member's kernel has missed a whole round. A busy speaker can't be the cause of that. */
+  get isKernelSilent(): boolean {
+    return this.#probes.values().some(({ kernelRounds }) => kernelRounds > 1);
   }
 
   /** Something has arrived a moment ago, or this node is the only one. */
@@ -287,9 +294,11 @@ export class FailureDetector {
     }
     if (member.state === "alive" && probe.isRetried) membership.declare(member, "suspect");
     this.#sendRound(member);
+    const dueRounds = Math.floor((now - probe.roundAt) / profile.retryIntervalMs);
+    const isLate = probe.kernelRounds > 0 && dueRounds > 1;
+    probe.kernelRounds += isLate ? Math.min(dueRounds, MAX_ROUND_WEIGHT) : 1;
     probe.roundAt = now;
     probe.isRetried = true;
-    probe.kernelRounds += 1;
     probe.nextAt =
       mayJudge && this.#isExhausted(member, probe, now)
         ? now + profile.ackTimeoutMs

@@ -52,16 +52,16 @@ function overloaded(name: string, slowdown: number, peersLagMs: number): Scenari
 }
 
 const busyNeighbor: Scenario = {
-  name: "speakers that are slow, but keep up, fail over within 2.5 s",
+  name: "speakers that barely keep up fail over within 4 s",
   seeds: [1],
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 3, groups: 30, machine, checkers: [] });
-    for (const node of stage.cluster.nodes) node.slowdown = 160;
+    for (const node of stage.cluster.nodes) node.slowdown = 480;
     const begin = stage.cluster.now;
     stage.run(40_000);
     stage.expectNoMoves(begin);
     faults.powerOffForGood(stage.cluster, 2);
-    stage.untilLed(2_500);
+    stage.untilLed(4_000);
   },
 };
 
