@@ -62,8 +62,6 @@ const HARMLESS: Readonly<Record<Mode, readonly string[]>> = {
   layer2: ["no API server", "no large datagrams", "SIGKILL"],
   bgp: ["no API server", "no large datagrams", "closed port", "little CPU time"],
 };
-/** An isolated node takes all VIPs. Until it hears their leaders, it answers for them. */
-const ISOLATING = ["no carrier", "partition", "no sending", "no reception"];
 /** Time to recover, during the faults and after them. The longest hold of a crash is 4 s. */
 export const RECOVERY_MS = 20_000;
 
@@ -93,8 +91,9 @@ function leavesOneNode(steps: readonly Step[]): boolean {
 }
 
 function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
-  const isSplit = mode === "layer2" && steps.some(({ name }) => ISOLATING.includes(name));
-  if (isSplit || !leavesOneNode(steps)) return { mayCut: "all" };
+  // A deaf node announces all VIPs once, and their leaders correct that a moment later.
+  const isDeaf = mode === "layer2" && steps.some(({ name }) => name === "no reception");
+  if (isDeaf || !leavesOneNode(steps)) return { mayCut: "all" };
   const through = steps
     .filter(({ name }) => !HARMLESS[mode].includes(name))
     .flatMap(({ name, nodes }) =>
