@@ -447,6 +447,16 @@ describe("the end of a BGP session", () => {
     }
   });
 
+  test("all nodes try again at the same time, so that their routes return together", () => {
+    const attempts = [0, 1].map((random) => {
+      const session = new BgpSession(settings, { next: () => random }, new Map());
+      session.handle({ kind: "timeout" }, 0);
+      session.handle({ kind: "disconnected", reason: "ECONNREFUSED" }, 1);
+      return session.nextTimeout();
+    });
+    expect(attempts[0]).toBe(attempts[1]);
+  });
+
   test("uses the connect time if the attempt after a session fails", () => {
     const fixture = new SessionWithRouter();
     fixture.establish();
