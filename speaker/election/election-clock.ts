@@ -11,7 +11,7 @@
  * is slow but keeps up, as beside a busy pod, would only fail over later.
  *
  * A member's kernel answers however busy its speaker is. So a silent kernel is no effect of the
- * overload, and the clock returns to full speed for the failover.
+ * overload, and the clock runs at full speed until the verdict.
  */
 
 import type { Instant } from "../state-machine/machine.ts";
@@ -38,6 +38,7 @@ export class ElectionClock {
   /** A leaky bucket with the work above the sustainable load. */
   #excessMs = 0;
   #lostMs = 0;
+  #isKernelSilent = false;
   /** Both times at the end of the last turn. */
   #real: Instant = 0;
   #own: Instant = 0;
@@ -66,9 +67,10 @@ export class ElectionClock {
     this.#lostMs += passedMs - passedMs / this.#slowdown;
     this.#own = this.read(now);
     this.#real = now;
+    this.#isKernelSilent = isKernelSilent;
 
     const sparedMs = (passedMs - busyMs) * SUSTAINABLE_LOAD + idleMs * IDLE_CREDIT;
-    const leftMs = isKernelSilent ? 0 : Math.max(0, this.#excessMs - sparedMs);
+    const leftMs = Math.max(0, this.#excessMs - sparedMs);
     if (leftMs === 0) this.#lostMs = 0;
     // A single pause of the process isn't overload, however long it was.
     const addedMs = Math.min(busyMs, BURST_MS) * (1 - SUSTAINABLE_LOAD);
@@ -77,6 +79,7 @@ export class ElectionClock {
 
   /** How many times longer each timer takes, from 1 to `MAX_SLOWDOWN`. */
   get #slowdown(): number {
+    if (this.#isKernelSilent) return 1;
     return 1 + Math.max(0, this.#excessMs - BURST_MS) / STEP_MS;
   }
 }

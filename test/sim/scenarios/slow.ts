@@ -24,7 +24,7 @@ const starved: Scenario = {
 };
 
 /** Overloaded speakers miss the checkers' deadlines, so this only expects the moves to end. */
-function overloaded(name: string, slowdown: number, peersLagMs: number): Scenario {
+function overloaded(name: string, slowdown: number, { peersLagMs = 0, loss = 0 }): Scenario {
   return {
     name,
     seeds: [1],
@@ -37,9 +37,10 @@ function overloaded(name: string, slowdown: number, peersLagMs: number): Scenari
         checkers: [],
         startWithinMs: 5_000,
         startUpMs: 60_000,
-        prepare({ nodes, api }) {
-          for (const node of nodes) node.slowdown = slowdown;
-          api.peersLagMs = peersLagMs;
+        prepare(cluster) {
+          for (const node of cluster.nodes) node.slowdown = slowdown;
+          cluster.api.peersLagMs = peersLagMs;
+          if (loss > 0) faults.degrade(cluster, { loss });
         },
       });
       const { cluster } = stage;
@@ -131,8 +132,10 @@ const pausedOfTwo: Scenario = {
 
 export const slowScenarios: readonly Scenario[] = [
   starved,
-  overloaded("overloaded speakers settle", 180, 0),
-  overloaded("overloaded speakers that don't know of each other settle", 100, 600_000),
+  overloaded("overloaded speakers settle, even with packet loss", 180, { loss: 0.2 }),
+  overloaded("overloaded speakers that don't know of each other settle", 100, {
+    peersLagMs: 600_000,
+  }),
   busyNeighbor,
   alwaysBehind,
   slowFirst,
