@@ -24,6 +24,11 @@ interface RouterSituation
   extends Pick<Situation, "name" | "title" | "mayCut">, Partial<Pick<Routing, "peer" | "router">> {
   /** The Services have the traffic policy Local, and one pod on node1. */
   readonly isLocal?: true;
+  /**
+   * The router restarts once before the client starts. FRR orders next hops by their arrival, but
+   * by address if they arrive together. Only the same order keeps connections on their nodes.
+   */
+  readonly hasRestarted?: true;
   /** Starts when the router has all next hops. At the end, it must have them again. */
   readonly fault: (scene: SituationScene, router: Router) => Promise<unknown>;
 }
@@ -59,6 +64,7 @@ const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-frr-restarts",
     title: "BGP: FRR restarts",
+    hasRestarted: true,
     mayCut: "all",
     fault: (_scene, frr) => restart(frr, 0),
   },
@@ -170,7 +176,16 @@ function situationOf(situation: RouterSituation): Situation {
     },
     watchSeconds: 2,
   };
-  return behindRouter(plain, { peer, router, hops });
+  const routed = behindRouter(plain, { peer, router, hops });
+  return {
+    ...routed,
+    async untilReady(scene) {
+      await routed.untilReady?.(scene);
+      if (situation.hasRestarted !== true) return;
+      await restart(router(scene), 0);
+      await routed.untilReady?.(scene);
+    },
+  };
 }
 
 function frrWithStaticNeighbors(scene: SituationScene): Router {
