@@ -5,6 +5,7 @@ import {
   events,
   l2Advertisements,
   nodes,
+  type Service,
   serviceL2Statuses,
   services,
 } from "../../lib/kube/objects.ts";
@@ -18,6 +19,10 @@ async function started(): Promise<Cluster> {
   addService(cluster.api, "svc1", "172.20.255.200");
   await cluster.start("node1", "node2", "node3");
   return cluster;
+}
+
+function changeService(spec: Service["spec"]): void {
+  addService(cluster.api, "svc1", "172.20.255.200", spec);
 }
 
 afterEach(async () => {
@@ -162,6 +167,33 @@ describe("Speaker", () => {
     expect(lines(), "one that waits for its address is the controller's business").toEqual(said);
   });
 
+  test.each([
+    ["serviceDeleted", () => cluster.api.remove(services, { namespace: "default", name: "svc1" })],
+    ["notLoadBalancer", () => changeService({ type: "ClusterIP" })],
+    ["otherLoadBalancerClass", () => changeService({ loadBalancerClass: "example.com/other" })],
+  ])("withdraws a VIP with the reason %s, also while a Node changes", async (reason, change) => {
+    const { api, clock } = await started();
+    change();
+    // The log says nothing about Services that aren't Herald's.
+    addService(api, "internal", "172.20.255.201", { type: "ClusterIP" });
+    addService(api, "foreign", "172.20.255.202", { loadBalancerClass: "example.com/other" });
+    api.put(nodes, { metadata: { name: "node1", labels: { rack: "a" } } });
+    await clock.advance(1_000);
+    expect(cluster.leaders("172.20.255.200")).toEqual([]);
+    const lines = cluster.logged.filter(({ event }) =>
+      /^service(Withdrawn|NotAnnounced)$/.test(event),
+    );
+    expect(lines.map(({ fields }) => fields?.["reason"])).toEqual([reason, reason, reason]);
+  });
+
+  test("moves a VIP away from a Node that was deleted", async () => {
+    const { api, clock } = await started();
+    const leader = cluster.theLeader("172.20.255.200");
+    api.remove(nodes, { name: leader });
+    await clock.advance(1_000);
+    expect(cluster.theLeader("172.20.255.200")).not.toBe(leader);
+  });
+
   test("waits for every cache before it announces anything", async () => {
     cluster = new Cluster();
     addService(cluster.api, "svc1", "172.20.255.200");
@@ -217,6 +249,38 @@ describe("Speaker", () => {
     expect(
       api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status,
     ).toMatchObject({ result: "Valid" });
+  });
+
+  test("logs once that Services have lost their pool, and names the first five", async () => {
+    const { api, clock } = await started();
+    for (const n of [7, 6, 5, 4, 3, 2]) addService(api, `svc${n}`, `172.20.255.20${n}`);
+    await clock.advance(1_000);
+    setPool(api, ["172.20.255.210-172.20.255.250"]);
+    await clock.advance(3_000);
+    const lines = cluster.logged.filter(({ event }) => event === "configRefused");
+    const reason = expect.stringMatching(/of default\/svc1, .*, default\/svc5 and 2 more, which/);
+    expect(lines.map(({ fields }) => fields?.["reason"])).toEqual([reason, reason, reason]);
+  });
+
+  test("logs no error if a Service is deleted together with its addresses", async () => {
+    const { api, clock } = await started();
+    // After this change, the table waits for more, so it still has svc1 when the pool is checked.
+    addService(api, "svc2", "172.20.255.210");
+    await clock.advance(1);
+    api.remove(services, { namespace: "default", name: "svc1" });
+    setPool(api, ["172.20.255.210-172.20.255.250"]);
+    await clock.advance(1_000);
+    expect(cluster.logged.map(({ event }) => event)).not.toContain("configRefused");
+  });
+
+  test("announces from a pool that changes all the time", async () => {
+    const { api, clock } = await started();
+    addService(api, "svc2", "172.20.254.1");
+    for (let last = 1; last < 30; last++) {
+      setPool(api, ["172.20.255.200/32", `172.20.254.1-172.20.254.${last}`]);
+      await clock.advance(10);
+    }
+    expect(cluster.leaders("172.20.254.1")).toHaveLength(1);
   });
 
   test("records announceFailed and no status if the leader lacks the interfaces", async () => {

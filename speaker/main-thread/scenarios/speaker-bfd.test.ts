@@ -57,6 +57,10 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
       { node: "node1", bfdStatus: "Up", lastError: "" },
       { bfdStatus: "Down" },
     ]);
+    // The router gets the same time again.
+    thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: false });
+    await cluster.clock.advance(3_000);
+    expect(states()[0]).toMatchObject({ node: "node1", bfdStatus: "Down", lastError: "" });
   });
 
   test("ends the BGP session at once when the path fails, and connects again", async () => {
@@ -125,6 +129,7 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
         "BFD works, but without echo packets. Remove echoMode from BFDProfile fast, " +
         "and choose the speed with receiveInterval and transmitInterval.",
     });
+    expect(states()[1]).toMatchObject({ bfdStatus: "Down", lastError: "" });
   });
 
   test("watches the router on an interface as soon as it has answered", async () => {

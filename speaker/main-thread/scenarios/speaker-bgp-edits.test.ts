@@ -1,9 +1,15 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { KubeError } from "../../../lib/kube/client.ts";
-import { bgpPeers, nodes, speakerStatuses } from "../../../lib/kube/objects.ts";
+import {
+  bgpAdvertisements,
+  bgpPeers,
+  nodes,
+  pods,
+  speakerStatuses,
+} from "../../../lib/kube/objects.ts";
 import { speakerStatusOf } from "../../../lib/status/speaker-status.ts";
 import { PEER_SPEC, sessionStates, startBgpCluster, stopCluster } from "./bgp-cluster-fake.ts";
-import { type Cluster, namespace } from "./cluster-fake.ts";
+import { addService, type Cluster, namespace, setPool } from "./cluster-fake.ts";
 
 let cluster: Cluster;
 
@@ -91,9 +97,65 @@ test.each([
   expect(router.connections).toMatchObject([{ open: { identifier: 9 } }, {}]);
 });
 
-test("the router drops the routes at once if the new session has other ends", async () => {
+test.each(["router", "renamed"])(
+  "a deleted BGPPeer returns as %j when FRR is ready",
+  async (name) => {
+    const { api, clock, router } = cluster;
+    const closing = Promise.withResolvers<void>();
+    router.closing = closing.promise;
+    api.remove(bgpPeers, { name: "router", namespace });
+    await clock.advance(10);
+    api.put(bgpPeers, { metadata: { name, namespace }, spec: PEER_SPEC });
+    await clock.advance(10);
+    addService(api, "svc2", "172.20.255.201");
+    await clock.advance(1_000);
+    expect(router.connections).toEqual([]);
+    closing.resolve();
+    await clock.advance(110);
+    expect(router.routes()).toEqual(["172.20.255.200/32", "172.20.255.201/32"]);
+  },
+);
+
+test("the log and the metrics show that a BGPPeer was deleted, and is back", async () => {
+  const newLines = (): unknown[] => cluster.logged.splice(0).map(({ fields }) => fields?.["msg"]);
+  newLines();
+  cluster.api.remove(bgpPeers, { name: "router", namespace });
+  await cluster.clock.advance(1_000);
+  const ended = "This node ended the BGP session with 172.20.0.1";
+  expect(newLines()).toEqual([ended, ended]);
+  expect(await cluster.metrics.get("node1")?.registry.metrics()).not.toContain('protocol="bgp"');
+  await edit({});
+  const back = "The BGP session with 172.20.0.1 is established";
+  expect(newLines()).toEqual([back, back]);
+});
+
+test("a node that two BGPPeers for the same router select has one session", async () => {
+  cluster.api.put(nodes, { metadata: { name: "node1", labels: { rack: "a", row: "b" } } });
+  await edit({ nodeSelectors: [{ matchLabels: { rack: "a" } }] });
+  const spec = { ...PEER_SPEC, nodeSelectors: [{ matchLabels: { row: "b" } }] };
+  cluster.api.put(bgpPeers, { metadata: { name: "second", namespace }, spec });
+  await cluster.clock.advance(1_000);
+  expect(cluster.router.connections).toHaveLength(1);
+});
+
+test("a node leaves the last valid version of a BGPPeer when it loses the label", async () => {
+  cluster.api.put(nodes, { metadata: { name: "node1", labels: { rack: "a" } } });
+  await edit({ nodeSelectors: [{ matchLabels: { rack: "a" } }] });
+  await edit({ nodeSelectors: [{ matchExpressions: [{ key: "rack", operator: "Near" }] }] });
+  expect(cluster.router.connections).toHaveLength(1);
+  cluster.api.put(nodes, { metadata: { name: "node1" } });
+  await cluster.clock.advance(1_000);
+  expect(cluster.router.connections).toEqual([]);
+});
+
+test.each([
+  { sourceAddress: "172.20.0.99" },
+  { peerAddress: "172.20.0.2" },
+  { peerPort: 1790 },
+  { vrf: "red" },
+])("the router drops the routes at once if the new session has other ends: %j", async (fields) => {
   await edit({ enableGracefulRestart: true });
-  await edit({ enableGracefulRestart: true, sourceAddress: "172.20.0.99" });
+  await edit({ enableGracefulRestart: true, ...fields });
   expect(cluster.router.notifications).toBe(2);
 });
 
@@ -106,6 +168,15 @@ test("nodes don't wait for a dead router when you name another one", async () =>
 test("a reset doesn't last until the node has read all its sockets", async () => {
   await edit({ holdTime: "9s" }, 150);
   expect(cluster.router.connections[0]?.target.wasOwn).toBe(true);
+});
+
+test("an edit doesn't take the session from another program that has it", async () => {
+  cluster.router.refusal = "taken";
+  for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
+  await cluster.clock.advance(3_000);
+  cluster.router.refusal = undefined;
+  await edit({ holdTime: "9s" }, 150);
+  expect(cluster.router.connections[0]?.target.wasOwn).toBe(false);
 });
 
 test("nodes return at once if FRR's former BFD session ends the new session", async () => {
@@ -137,6 +208,70 @@ test("a clash of router IDs advises routerID, and not another source address", a
   await edit({ myASN: PEER_SPEC.peerASN, routerID: "0.0.0.1" });
   const advice = { lastError: expect.stringMatching(/same router ID .* Set routerID [^.]+\.$/) };
   expect(sessionStates(cluster)).toMatchObject([advice, advice]);
+});
+
+test.each([
+  [{ sourceAddress: "172.20.0.99" }, "connection refused"],
+  [{ peerAddress: undefined, interface: "eth1" }, "connection refused"],
+  // The session is established, but has no next hop for IPv6.
+  [{ dualStackAddressFamily: true }, undefined],
+])("the problem of a BGPPeer with %j doesn't advise a source address", async (fields, refusal) => {
+  const addresses = [{ type: "InternalIP", address: "10.0.0.1" }];
+  cluster.api.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
+  setPool(cluster.api, ["172.20.255.200/32", "fd00::1/128"]);
+  addService(cluster.api, "svc6", "fd00::1");
+  cluster.router.refusal = refusal;
+  await edit(fields);
+  const problem = { lastError: expect.stringMatching(/^(?!.*set sourceAddress)./) };
+  expect(sessionStates(cluster)).toMatchObject([problem, problem]);
+});
+
+test("a node that has booted sends backup routes while it waits for kube-proxy", async () => {
+  cluster.uptimeMs = 60_000;
+  await cluster.start("node3");
+  const [usual, , booted] = cluster.router.connections.map(({ attributes }) => attributes);
+  // A backup route has a longer AS path.
+  const prefix = "172.20.255.200/32";
+  expect(booted?.get(prefix)?.length).toBeGreaterThan(usual?.get(prefix)?.length ?? Infinity);
+  await cluster.clock.advance(30_000);
+  expect(booted).toEqual(usual);
+});
+
+test("a node without a peer says nothing about backup routes when it boots", async () => {
+  cluster.api.remove(bgpPeers, { name: "router", namespace });
+  cluster.uptimeMs = 60_000;
+  await cluster.start("node3");
+  expect(JSON.stringify([cluster.logged, cluster.api.peekAll(speakerStatuses)])).not.toMatch(
+    /Booting/,
+  );
+});
+
+test.each([
+  ["steps back", "all it needs", ["NotReady"]],
+  ["keeps its routes", "no speaker", []],
+  ["keeps its routes", "no network", []],
+  ["keeps its routes", "no advertisement", []],
+])("a NotReady node %s if the only Ready one has %s", async (_, has, reasons) => {
+  const { api, clock } = cluster;
+  const labels = { rack: "a" };
+  const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
+  for (const name of ["node1", "node3"]) api.put(nodes, { metadata: { name, labels }, status });
+  if (has === "no speaker") api.remove(pods, { name: "speaker-node2", namespace });
+  if (has === "no network") {
+    const conditions = [{ type: "NetworkUnavailable", status: "True" }];
+    api.put(nodes, { metadata: { name: "node2" }, status: { conditions } });
+  }
+  if (has === "no advertisement") {
+    const spec = { nodeSelectors: [{ matchLabels: labels }] };
+    api.put(bgpAdvertisements, { metadata: { name: "all", namespace }, spec });
+  }
+  // Only speakers with membership watch the pods.
+  cluster.membership = true;
+  await cluster.start("node3");
+  cluster.withoutKubeProxy.add("node3");
+  await clock.advance(40_000);
+  const lines = cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
+  expect(lines.map(({ fields }) => fields?.["reason"])).toEqual(reasons);
 });
 
 test("a NotReady node steps back without kube-proxy, if a Ready one has a peer", async () => {

@@ -32,7 +32,7 @@ describe("a speaker whose BGP peer has a password", () => {
     const use = (name: string): void => {
       cluster.api.put(bgpPeers, {
         metadata: { name: "router", namespace },
-        spec: { ...spec, passwordSecret: { name } },
+        spec: { ...spec, passwordSecret: { name, namespace } },
       });
     };
     const passwords = (): unknown[] =>
@@ -51,6 +51,11 @@ describe("a speaker whose BGP peer has a password", () => {
     put("second", "");
     await cluster.clock.advance(1_000);
     expect(passwords()).toEqual([undefined, undefined]);
+    const longest = "x".repeat(80);
+    put("first", longest);
+    use("first");
+    await cluster.clock.advance(1_000);
+    expect(passwords()).toEqual([longest, longest]);
   });
 
   test("says that a Secret in another namespace can't be used", async () => {
@@ -62,9 +67,12 @@ describe("a speaker whose BGP peer has a password", () => {
     expect(states()[0]).toMatchObject({ lastError: expect.stringMatching(/must be in namespace/) });
   });
 
-  test("reports an invalid configuration while the Secret has the wrong type", async () => {
+  test.each([
+    ["has the wrong type", { type: "Opaque", data: { password: btoa("s3cret") } }],
+    ["is empty", { type: "kubernetes.io/basic-auth" }],
+  ])("reports an invalid configuration while the Secret %s", async (_, content) => {
     const secret = { metadata: { name: "router", namespace }, data: { password: btoa("s3cret") } };
-    cluster.api.put(secrets, { ...secret, type: "Opaque" });
+    cluster.api.put(secrets, { metadata: secret.metadata, ...content });
     cluster.api.put(bgpPeers, {
       metadata: { name: "router", namespace },
       spec: { ...spec, passwordSecret: { name: "router" } },
@@ -96,6 +104,13 @@ describe("a speaker whose BGP peer has a password", () => {
       result: "Invalid",
       errorSummary: expect.stringContaining("speaker.passwordSecrets"),
     });
+    expect(states()[0]).not.toHaveProperty("reason");
+    // Without the reference, the speakers stop asking for the Secret.
+    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec });
+    await cluster.clock.advance(1_000);
+    const before = cluster.api.calls.length;
+    await cluster.clock.advance(60_000);
+    expect(cluster.api.calls.slice(before).map(({ plural }) => plural)).not.toContain("secrets");
   });
 
   test("waits for the Secret with the password", async () => {

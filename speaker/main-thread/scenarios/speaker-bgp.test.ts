@@ -1,9 +1,12 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { KubeError } from "../../../lib/kube/client.ts";
 import {
+  bgpAdvertisements,
   bgpPeers,
   configurationStates,
   type Endpoint,
   endpointSlices,
+  events as allEvents,
   nodes,
   serviceBgpStatuses,
   services,
@@ -42,7 +45,9 @@ describe("a speaker with a BGP peer", () => {
         bgpPeer: "router",
         sourceAddress: "172.20.0.11",
         addressFamilies: [{ family: "IPv4", nextHop: "172.20.0.11" }],
+        holdTimeSeconds: 90,
         prefixesSent: 1,
+        vrf: "",
         lastError: "",
       })),
     );
@@ -58,6 +63,53 @@ describe("a speaker with a BGP peer", () => {
       'metallb_speaker_announced{service="default/svc1",protocol="bgp",' +
         'node="node1",ip="172.20.255.200"} 1',
     );
+  });
+
+  test("records one event for each node that starts to announce a Service", async () => {
+    addService(cluster.api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
+    await cluster.clock.advance(3_000);
+    const recorded = cluster.api
+      .peekAll(allEvents)
+      .map(({ involvedObject, count, message }) => `${count} ${involvedObject.name}: ${message}`);
+    expect(recorded.sort()).toEqual([
+      '1 svc1: announcing from node "node1" with protocol "bgp"',
+      '1 svc1: announcing from node "node2" with protocol "bgp"',
+      '1 svc2: announcing from node "node2" with protocol "bgp"',
+    ]);
+  });
+
+  test.each([
+    [[["second"]], ["second"]],
+    [
+      [["second"], ["router"]],
+      ["router", "second"],
+    ],
+    [[["unknown"]], undefined],
+  ])("with advertisements for %j, a ServiceBGPStatus lists %j", async (lists, expected) => {
+    const { api, clock } = cluster;
+    const second = { ...spec, peerAddress: "172.20.0.2" };
+    api.put(bgpPeers, { metadata: { name: "second", namespace }, spec: second });
+    api.remove(bgpAdvertisements, { name: "all", namespace });
+    for (const peers of lists) {
+      api.put(bgpAdvertisements, { metadata: { name: peers.join(), namespace }, spec: { peers } });
+    }
+    await clock.advance(3_000);
+    const [first] = api.peekAll(serviceBgpStatuses);
+    expect(first?.status).toEqual(expected && expect.objectContaining({ peers: expected }));
+  });
+
+  test("uses the IPv4 InternalIP as router ID and next hop, or else an ID of its own", async () => {
+    const addresses = [
+      { type: "ExternalIP", address: "0.0.0.7" },
+      { type: "InternalIP", address: "fd00::8" },
+      { type: "InternalIP", address: "0.0.0.9" },
+    ];
+    cluster.api.put(nodes, { metadata: { name: "node3" }, status: { addresses } });
+    await cluster.start("node3");
+    const [first, second, third] = cluster.router.connections;
+    expect(first?.open?.identifier).not.toBe(second?.open?.identifier);
+    expect(third?.open?.identifier).toBe(9);
+    expect(third?.target.nodeAddresses?.()).toEqual(["fd00::8", "0.0.0.9"]);
   });
 
   test("reports a next hop only for the families that it sends", async () => {
@@ -198,8 +250,29 @@ describe("a speaker with a BGP peer", () => {
     expect(missing()).toEqual([undefined, undefined]);
   });
 
+  test("is ready if one of its peers has a session", async () => {
+    const second = { ...spec, peerAddress: "172.20.0.2", passwordSecret: { name: "missing" } };
+    cluster.api.put(bgpPeers, { metadata: { name: "other", namespace }, spec: second });
+    await cluster.clock.advance(1_000);
+    expect(cluster.speakers.get("node1")?.readiness()).toBeUndefined();
+  });
+
+  test("doesn't connect before it knows its routes, or the router would drop them", async () => {
+    const error = new KubeError({ code: 500, reason: "InternalError", message: "etcd is slow" });
+    cluster.api.failNext({ verb: "list", plural: "bgpadvertisements", error, times: Infinity });
+    await cluster.start("node3");
+    expect(cluster.router.connections).toHaveLength(2);
+    expect(cluster.speakers.get("node3")?.readiness()).toMatch(/BGP session/);
+  });
+
   test("deletes the sessions of a node that is down, and it reports them if it's up", async () => {
     const { clock, threads, speakers } = cluster;
+    // Nodes that went down earlier can't do this work.
+    for (let index = 0; index < 100; index++) {
+      const member = { kind: "member", node: `former${index}` } as const;
+      threads.get("node1")?.tell({ ...member, state: "alive", before: undefined });
+      threads.get("node1")?.tell({ ...member, state: "down", before: "alive" });
+    }
     const nodesOf = (): unknown[] => states().map((state) => (state as { node: string }).node);
     threads
       .get("node1")
@@ -258,12 +331,14 @@ describe("a speaker with a BGP peer", () => {
       metadata: { name: "kubernetes", namespace: "default" },
       spec: { type: "ClusterIP", clusterIP: "10.96.0.1", ports: [{ port: 443 }] },
     });
-    for (const address of ["172.20.255.201", "172.20.255.202"]) {
+    for (const address of ["172.20.255.201", "172.20.255.202", "172.20.255.203"]) {
       cluster.unforwarded.add(`node1 ${address}`);
     }
     addService(cluster.api, "svc2", "172.20.255.201", { ports: [{ port: 80 }] });
     addService(cluster.api, "svc3", "172.20.255.202", { ports: [{ port: 80 }] });
+    addService(cluster.api, "brief", "172.20.255.203", { ports: [{ port: 80 }] });
     await cluster.clock.advance(1_000);
+    cluster.api.remove(services, { namespace: "default", name: "brief" });
     expect([routes("172.20.255.201"), routes("172.20.255.202")]).toEqual([
       [false, true],
       [false, true],
@@ -306,6 +381,7 @@ describe("a speaker with a BGP peer", () => {
       cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"));
     addService(cluster.api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     expect(await move(pod("node1", true))).toEqual([true, false]);
+    await cluster.clock.advance(5_000);
     expect(await move(pod("node1", false))).toEqual([true, false]);
     expect(await move(pod("node1", false), pod("node2", true))).toEqual([true, true]);
     await cluster.clock.advance(1_000);

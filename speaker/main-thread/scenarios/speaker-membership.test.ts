@@ -67,19 +67,25 @@ describe("Speaker with membership", () => {
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
   });
 
-  test("waits for its peers before it competes for VIPs, but only for a minute", async () => {
+  test.each([
+    ["its peers", 60, (selector?: string) => selector === SPEAKER_LABELS],
+    ["MetalLB's pods", 15, (selector?: string) => selector?.includes("app=metallb") === true],
+  ])("waits for %s before it competes for VIPs, but only for %i s", async (_, seconds, hangs) => {
     cluster = new Cluster();
     cluster.membership = true;
     const { api, clock, threads } = cluster;
     const list = api.list.bind(api);
     api.list = (type, options) =>
-      options?.labelSelector === SPEAKER_LABELS ? new Promise(() => {}) : list(type, options);
+      hangs(options?.labelSelector) ? new Promise(() => {}) : list(type, options);
     addService(api, "svc1", "172.20.255.200");
     await cluster.start("node1");
-    await clock.advance(55_000);
+    await clock.advance((seconds - 5) * 1_000);
     expect(threads.get("node1")?.tables).toEqual([]);
     await clock.advance(5_000);
     expect(threads.get("node1")?.tables).toHaveLength(1);
+    expect(cluster.logged.some(({ event }) => event === "peersUnknown")).toBe(
+      hangs(SPEAKER_LABELS),
+    );
   });
 
   test("tells the election which IPs the controller would replace after a conflict", async () => {
@@ -168,7 +174,9 @@ describe("Speaker with membership", () => {
       api.put(nodes, { metadata: { name }, status: { conditions: [{ type: "Ready", status }] } });
       await clock.advance(100);
     }
-    const expected = [["node2"], ["node2", "node3"], ["node3"]];
+    api.remove(nodes, { name: "node3" });
+    await clock.advance(100);
+    const expected = [["node2"], ["node2", "node3"], ["node3"], []];
     expect(lists()).toEqual(expected.map((names) => ({ kind: "notReady", nodes: names })));
   });
 
@@ -370,6 +378,14 @@ describe("Speaker with membership", () => {
     expect(await metricLines("node1", "herald_addresses_taken_total{")).toContain(
       'herald_addresses_taken_total{reason="LeaderDead"} 1',
     );
+  });
+
+  test("hands its VIPs over if it stops while its pod stays, as in a shutdown", async () => {
+    const { clock, speakers } = await started({ membership: true });
+    void speakers.get("node1")?.stop();
+    await clock.advance(3_000);
+    const line = cluster.logged.find(({ event }) => event === "leaving");
+    expect(line?.fields).toMatchObject({ handsOver: true });
   });
 
   test("hands nothing over if its pod is replaced, even if the API server hangs", async () => {

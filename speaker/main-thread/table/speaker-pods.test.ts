@@ -190,6 +190,7 @@ describe("peersOf", () => {
           pod("pending", "", "172.20.0.12"),
           pod("starting", "node3", undefined),
           pod("evicted", "node4", "172.20.0.14", { phase: "Failed" }),
+          pod("shut-down", "node6", "172.20.0.16", { phase: "Succeeded" }),
           pod("nonsense", "node5", "not an address"),
         ],
         own,

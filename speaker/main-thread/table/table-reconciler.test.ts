@@ -88,3 +88,17 @@ test.each<[string, Service["spec"], string[]]>([
   });
   expect(reconciled).toEqual(expected);
 });
+
+test("the pods of a Service include terminating ones that serve, but no failing ones", async () => {
+  const failing = { ready: false, serving: false };
+  const endpoints = [{}, { ready: false, serving: true }, failing, failing].map((conditions) => ({
+    addresses: [],
+    conditions,
+  }));
+  const counts: number[] = [];
+  await reconciledAfter(serviceWith(), 0, (reconciler) => {
+    reconciler.endpointsChanged({ kind: "added", object: { ...sliceWith(0), endpoints } });
+    counts.push(reconciler.endpointsOf(KEY));
+  });
+  expect(counts).toEqual([2]);
+});
