@@ -434,7 +434,7 @@ describe("the end of a BGP session", () => {
       fixture.now += 3_000;
       const { messages } = end();
       // After a NOTIFICATION of this node, the router needs a moment to notice the end.
-      expect(fixture.waitMs).toBe(messages.length === 0 ? 50 : 500);
+      expect(fixture.waitMs).toBe(messages.length === 0 ? 100 : 500);
     }
   });
 

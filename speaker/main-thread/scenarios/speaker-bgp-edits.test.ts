@@ -90,9 +90,8 @@ test.each([
   await edit({ routerID: "0.0.0.9" });
   expect([router.connections, router.notifications]).toEqual([[], notifications]);
   closing.resolve();
-  // Only a NOTIFICATION needs a pause.
   await clock.advance(90);
-  expect(router.connections).toHaveLength(2 - notifications);
+  expect(router.connections).toHaveLength(0);
   await clock.advance(20);
   expect(router.connections).toMatchObject([{ open: { identifier: 9 } }, {}]);
 });
@@ -182,7 +181,7 @@ test("an edit doesn't take the session from another program that has it", async 
 test("nodes return at once if FRR's former BFD session ends the new session", async () => {
   await edit({ holdTime: "9s" }, 150);
   for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
-  await cluster.clock.advance(50);
+  await cluster.clock.advance(100);
   expect(cluster.router.connections).toHaveLength(2);
 });
 
