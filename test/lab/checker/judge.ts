@@ -46,6 +46,11 @@ export interface Expected {
   readonly findings?: readonly string[] | undefined;
   /** The findings that are true too, but can come and go. Any other is wrong. */
   readonly tolerated?: readonly string[] | undefined;
+  /**
+   * No other node may be able to test the leader. In a real cluster, their pods would soon be
+   * NotReady, which ends the wait. The lab's kubelets don't use the switch, so they stay ready.
+   */
+  readonly mayAwaitTest?: boolean;
 }
 
 /** What Herald has asked of the API server in the last `QUIET_MS`. */
@@ -73,6 +78,9 @@ export function judgeWord(
   return [
     ...judgeClient(served, expected),
     ...word.services.flatMap((each) => judgeService(each, served.get(each.service) ?? "none")),
+    ...word.services
+      .filter(({ awaitsTest }) => awaitsTest && expected.mayAwaitTest !== true)
+      .map(({ service }) => `${service} still awaits its test`),
     ...judgeFindings(word, expected),
   ];
 }
@@ -97,10 +105,9 @@ function judgeClient(served: ReadonlyMap<string, Served>, { isServed }: Expected
 }
 
 function judgeService(word: ServiceWord, served: Served): string[] {
-  const { service, condition, claims, awaitsTest } = word;
+  const { service, condition, claims } = word;
   const silent = Object.keys(claims).filter((source) => claims[source] === null);
   const wrong = silent.map((source) => `${source} doesn't list ${service}`);
-  if (awaitsTest) wrong.push(`${service} still awaits its test`);
   if (condition === undefined && word.targets.length > 0) wrong.push(`${service} has no condition`);
 
   const sayWorks = sourcesThatSayWorks(word);

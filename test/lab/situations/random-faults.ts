@@ -90,6 +90,12 @@ function leavesOneNode(steps: readonly Step[]): boolean {
   return steps.every(({ name }) => !FATAL.includes(name)) && nodeNames(NODES).some(isIntact);
 }
 
+/** Whether two nodes have no fault, so that one of them can test the leader. */
+function leavesTester(steps: readonly Step[]): boolean {
+  const faulty = steps.flatMap(({ name, nodes }) => (name === "node selector" ? [] : nodes));
+  return NODES - new Set(faulty).size >= 2;
+}
+
 function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
   // A deaf node announces all VIPs once, and their leaders correct that a moment later.
   const isDeaf = mode === "layer2" && steps.some(({ name }) => name === "no reception");
@@ -133,7 +139,8 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
       await pause(durationMs);
       if (leavesOneNode(steps)) {
         await client.untilServed(RECOVERY_MS);
-        await checker().expectSettled({ ...check, tolerated: TOLERATED });
+        const mayAwaitTest = !leavesTester(steps);
+        await checker().expectSettled({ ...check, tolerated: TOLERATED, mayAwaitTest });
       }
       await endFaults();
       await scene.testbed.untilSpeakersReady();
