@@ -1,7 +1,9 @@
 /** When the controller acts: at its start and end, in a grace period, and after lost messages. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { type KubeObject, namespaces, nodes } from "../../lib/kube/objects.ts";
+import { RESYNC_MS } from "../../lib/kube/resync.ts";
+import { WorkQueue } from "../../lib/kube/work-queue.ts";
 import { LateClient, WatchfulClient } from "../scenarios/late-client-fake.ts";
 import {
   ANNOTATION,
@@ -323,16 +325,34 @@ test("the time of an assignment counts from the first change, in seconds", async
   expect(await world.metrics.registry.metrics()).toMatch(/^herald_assignment_seconds_sum 3\b/m);
 });
 
-test("the log has each configuration, its errors, and each assignment", async () => {
+test("the log has each configuration, its errors, and each assignment once", async () => {
   const world = oneAddress("a");
   await world.lead();
   world.pool("p", ["x"]);
+  await world.settle(200_000);
+  world.pool("p", [`${IP}/32`]);
   await world.settle();
   expect(world.logged).toMatchObject([
     { event: "configurationLoaded", pools: ["p"] },
     { event: "serviceUpdated", addresses: [IP], reasons: ["IPAllocated"] },
     { event: "configurationRefused" },
   ]);
+});
+
+test.each<[string, number, (world: World) => void]>([
+  ["a new Service", 0, (world) => world.service("b")],
+  ["a larger pool", 2, (world) => world.pool("p", ["10.0.0.1-10.0.0.3"])],
+])("a resync makes up for %s that was missed", async (_, available, change) => {
+  const world = oneAddress("a");
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  await world.lead();
+  const add = vi.spyOn(WorkQueue.prototype, "add").mockReturnValue();
+  change(world);
+  await world.settle(5_000);
+  add.mockRestore();
+  expect(world.poolStatus("p").availableIPv4).toBe(1);
+  await world.settle(RESYNC_MS);
+  expect(world.poolStatus("p").availableIPv4).toBe(available);
 });
 
 test("less urgent work waits while many Services wait for their turn", async () => {
