@@ -43,6 +43,27 @@ test("the refusal of a Service points out its misspelled annotation", async () =
   );
 });
 
+test("a Service that loses the address that it requests gets an event", async () => {
+  const world = oneAddress();
+  world.service("a", { spec: { loadBalancerIP: "10.0.0.1" } });
+  await world.lead();
+  world.pool("p", ["10.0.0.2/32"]);
+  await world.settle(35_000);
+  expect(world.events("a")).toContainEqual(expect.stringMatching(/^ClearAssignment: /));
+});
+
+test("a new Service causes no work for those that have their addresses", async () => {
+  const world = oneAddress(...Array.from({ length: 20 }, (_, index) => `old${index}`));
+  world.pool("p", ["10.0.0.0/24"]);
+  await world.lead();
+  await world.settle(5_000);
+  const updates = world.metrics.registry.getSingleMetric("metallb_k8s_client_updates_total");
+  updates?.reset();
+  world.service("new");
+  await world.settle(5_000);
+  expect((await updates?.get())?.values[0]?.value).toBeLessThan(20);
+});
+
 test("a refusal disappears when the Service is no longer a LoadBalancer", async () => {
   const world = oneAddress("a", "b");
   await world.lead();
