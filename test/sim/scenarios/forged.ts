@@ -41,7 +41,7 @@ function forge(text: string, random: Random, wallMs: number): string {
 }
 
 const forged: Scenario = {
-  name: "forged messages with the key end no speaker, and do no harm once they stop",
+  name: "forged messages with the key end no speaker, and leave every VIP served",
   run(seed, election = machines["election"]) {
     assert.ok(election !== undefined);
     const heard = { updates: new Set<string>(), others: new Set<string>() };
@@ -71,8 +71,12 @@ const forged: Scenario = {
       stage.run(between(random, 0, 10));
     }
     stage.expectServed(30_000);
+    // A forged list with the version of a real one stays until its publisher sends the next.
+    const leader = stage.aLeader();
+    faults.restart(cluster, leader, 1_500, "update");
+    stage.expectServed(10_000);
     const settledAt = cluster.now;
-    faults.restart(cluster, stage.aLeader(), 1_500, "update");
+    faults.restart(cluster, leader, 1_500, "update");
     stage.run(10_000);
     stage.expectNoMoves(settledAt);
     faults.powerOffForGood(cluster, stage.aLeader());
