@@ -182,6 +182,7 @@ function situationOf(situation: RouterSituation): Situation {
     async untilReady(scene) {
       await routed.untilReady?.(scene);
       if (situation.hasRestarted !== true) return;
+      await pause(CALM_MS);
       await restart(router(scene), 0);
       await routed.untilReady?.(scene);
     },
