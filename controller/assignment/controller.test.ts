@@ -1,5 +1,7 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type CustomResource, configurationStates } from "../../lib/kube/objects.ts";
+import { RESYNC_MS } from "../../lib/kube/resync.ts";
+import { WorkQueue } from "../../lib/kube/work-queue.ts";
 import {
   ANNOTATION,
   CONDITION,
@@ -157,4 +159,20 @@ describe("Services of others", () => {
     );
     expect(world.ip("b")).toBe("10.0.0.1");
   });
+});
+
+test.each<[string, number, (world: World) => void]>([
+  ["a new Service", 0, (world) => world.service("b")],
+  ["a larger pool", 2, (world) => world.pool("p", ["10.0.0.1-10.0.0.3"])],
+])("a resync makes up for %s that was missed", async (_, available, change) => {
+  const world = oneAddress("a");
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  await world.lead();
+  const add = vi.spyOn(WorkQueue.prototype, "add").mockReturnValue();
+  change(world);
+  await world.settle(5_000);
+  add.mockRestore();
+  expect(world.poolStatus("p").availableIPv4).toBe(1);
+  await world.settle(RESYNC_MS);
+  expect(world.poolStatus("p").availableIPv4).toBe(available);
 });

@@ -1,9 +1,7 @@
 /** When the controller acts: at its start and end, in a grace period, and after lost messages. */
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { type KubeObject, namespaces, nodes } from "../../lib/kube/objects.ts";
-import { RESYNC_MS } from "../../lib/kube/resync.ts";
-import { WorkQueue } from "../../lib/kube/work-queue.ts";
 import { LateClient, WatchfulClient } from "../scenarios/late-client-fake.ts";
 import {
   ANNOTATION,
@@ -337,22 +335,6 @@ test("the log has each configuration, its errors, and each assignment once", asy
     { event: "serviceUpdated", addresses: [IP], reasons: ["IPAllocated"] },
     { event: "configurationRefused" },
   ]);
-});
-
-test.each<[string, number, (world: World) => void]>([
-  ["a new Service", 0, (world) => world.service("b")],
-  ["a larger pool", 2, (world) => world.pool("p", ["10.0.0.1-10.0.0.3"])],
-])("a resync makes up for %s that was missed", async (_, available, change) => {
-  const world = oneAddress("a");
-  world.pool("p", ["10.0.0.1-10.0.0.2"]);
-  await world.lead();
-  const add = vi.spyOn(WorkQueue.prototype, "add").mockReturnValue();
-  change(world);
-  await world.settle(5_000);
-  add.mockRestore();
-  expect(world.poolStatus("p").availableIPv4).toBe(1);
-  await world.settle(RESYNC_MS);
-  expect(world.poolStatus("p").availableIPv4).toBe(available);
 });
 
 test("less urgent work waits while many Services wait for their turn", async () => {

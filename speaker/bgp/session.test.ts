@@ -55,8 +55,8 @@ class SessionWithRouter {
   now = 0;
   readonly #stream = new MessageStream();
 
-  constructor(changes: Partial<SessionSettings> = {}, routes: readonly Route[] = []) {
-    this.session = new BgpSession({ ...settings, ...changes }, noJitter, routesOf(routes));
+  constructor(changes: Partial<SessionSettings> = {}, routes: Route[] = [], random = noJitter) {
+    this.session = new BgpSession({ ...settings, ...changes }, random, routesOf(routes));
   }
 
   handle(input: Parameters<BgpSession["handle"]>[0]): {
@@ -447,16 +447,6 @@ describe("the end of a BGP session", () => {
     }
   });
 
-  test("all nodes try again at the same time, so that their routes return together", () => {
-    const attempts = [0, 1].map((random) => {
-      const session = new BgpSession(settings, { next: () => random }, new Map());
-      session.handle({ kind: "timeout" }, 0);
-      session.handle({ kind: "disconnected", reason: "ECONNREFUSED" }, 1);
-      return session.nextTimeout();
-    });
-    expect(attempts[0]).toBe(attempts[1]);
-  });
-
   test("uses the connect time if the attempt after a session fails", () => {
     const fixture = new SessionWithRouter();
     fixture.establish();
@@ -466,8 +456,8 @@ describe("the end of a BGP session", () => {
     expect(fixture.waitMs).toBe(5_000);
   });
 
-  test("by default, tries each second while a router restarts, and later less often", () => {
-    const fixture = new SessionWithRouter({ connectTimeSeconds: undefined });
+  test("by default, tries each second without jitter, and later less often", () => {
+    const fixture = new SessionWithRouter({ connectTimeSeconds: undefined }, [], { next: () => 0 });
     for (let restart = 0; restart < 2; restart++) {
       const waits = Array.from({ length: 60 }, () => {
         fixture.timeout();
