@@ -1,28 +1,32 @@
 import { expect, test } from "vitest";
 import { servingOf } from "./eligibility.ts";
 import { endpointInfo } from "./object-info.ts";
-import { compareStandings, type Standing } from "./order.ts";
+import { comparePriorities, type Priority } from "./order.ts";
 
-const PLAIN = { fit: 1, score: 0, isReady: true, isLeader: false };
+const PLAIN = { interfaceScore: 1, score: 0, isReady: true, isLeader: false };
 
 /** The first of two nodes, of which "a" ranks first. */
-function first(a: Partial<Standing>, b: Partial<Standing>, isSticky = true): string | undefined {
-  const ranking = { isSticky, placeOf: (node: string) => node.charCodeAt(0) };
+function first(a: Partial<Priority>, b: Partial<Priority>, isSticky = true): string | undefined {
+  const options = { isSticky, rankOf: (node: string) => node.charCodeAt(0) };
   const standings = [
     { ...PLAIN, ...b, node: "b" },
     { ...PLAIN, ...a, node: "a" },
   ];
-  const compare = (x: Standing, y: Standing): number => compareStandings(x, y, ranking);
+  const compare = (x: Priority, y: Priority): number => comparePriorities(x, y, options);
   expect(standings.toReversed().sort(compare)).toEqual(standings.toSorted(compare));
   return standings.sort(compare)[0]?.node;
 }
 
-test.each<[string, Partial<Standing>, Partial<Standing>]>([
-  ["a last resort in the VIP's subnet beats a worker outside", {}, { fit: 2, isLastResort: true }],
-  ["a better interface beats a better tier", {}, { fit: 2, tier: 1 }],
+test.each<[string, Partial<Priority>, Partial<Priority>]>([
+  [
+    "a last resort in the VIP's subnet beats a worker outside",
+    {},
+    { interfaceScore: 2, isLastResort: true },
+  ],
+  ["a better interface beats a better tier", {}, { interfaceScore: 2, tier: 1 }],
   ["the best tier beats the next one", { tier: 1 }, {}],
   ["a better tier beats readiness", { tier: 2 }, { tier: 1, isReady: false }],
-  ["a better interface beats readiness", {}, { fit: 2, isReady: false }],
+  ["a better interface beats readiness", {}, { interfaceScore: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],
   ["a cordoned worker beats a last resort", { isLastResort: true, score: 1 }, { isCordoned: true }],
   ["readiness beats a cordon", { isReady: false }, { isCordoned: true }],

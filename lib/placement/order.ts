@@ -5,37 +5,37 @@
 import type { Candidate } from "./eligibility.ts";
 
 /** All that decides the place of an eligible node. */
-export interface Standing extends Candidate {
+export interface Priority extends Candidate {
   /** How well its interfaces suit the VIP. Higher is better. */
-  readonly fit: number;
+  readonly interfaceScore: number;
   readonly isReady: boolean;
   readonly isLeader: boolean;
 }
 
-export interface Ranking {
+export interface OrderOptions {
   /** Whether the leader comes first among equals. Otherwise, each VIP returns to its first node. */
   readonly isSticky: boolean;
   /**
    * The node's index in the result of `rank`. Called only to break a tie, because hashing takes
    * time.
    */
-  placeOf(node: string): number;
+  rankOf(node: string): number;
 }
 
 /** Negative if `a` comes first. 0 only for the same node. */
-export function compareStandings(a: Standing, b: Standing, ranking: Ranking): number {
+export function comparePriorities(a: Priority, b: Priority, options: OrderOptions): number {
   return (
-    compareFitness(a, b) ||
+    compareSuitability(a, b) ||
     b.score - a.score ||
-    (ranking.isSticky ? compareMoves(a, b) : 0) ||
-    ranking.placeOf(a.node) - ranking.placeOf(b.node)
+    (options.isSticky ? compareStability(a, b) : 0) ||
+    options.rankOf(a.node) - options.rankOf(b.node)
   );
 }
 
 /** Negative if `a` is better suited to serve clients than `b`, whichever node the user prefers. */
-export function compareFitness(a: Standing, b: Standing): number {
+export function compareSuitability(a: Priority, b: Priority): number {
   return (
-    b.fit - a.fit ||
+    b.interfaceScore - a.interfaceScore ||
     (a.tier ?? 0) - (b.tier ?? 0) ||
     trueFirst(a.isReady, b.isReady) ||
     trueLast(a.isLastResort, b.isLastResort) ||
@@ -47,7 +47,7 @@ export function compareFitness(a: Standing, b: Standing): number {
  * Each move closes connections. So the leader comes first, and a node whose pods are about to be
  * replaced comes last.
  */
-function compareMoves(a: Standing, b: Standing): number {
+function compareStability(a: Priority, b: Priority): number {
   return trueFirst(a.isLeader, b.isLeader) || trueLast(a.isOutdated, b.isOutdated);
 }
 

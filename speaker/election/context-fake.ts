@@ -9,7 +9,7 @@ import { PeerClaims } from "./claims/peer-claims.ts";
 import { Membership, type MembershipEvents } from "./membership/membership.ts";
 import type { Claim, MemberState, MemberInfo } from "./messages/message.ts";
 import { LINK_DELAY_MS } from "./timing.ts";
-import { FitCache } from "./vip/fit-cache.ts";
+import { InterfaceMatchCache } from "./vip/interface-match-cache.ts";
 import { describeInterfaces } from "./vip/interfaces.ts";
 import { PreemptDelay } from "./vip/preempt-delay.ts";
 import { Readiness } from "./vip/readiness.ts";
@@ -31,7 +31,7 @@ export interface Peer {
   readonly claims?: readonly Claim[];
 }
 
-export interface Situation extends Partial<Pick<VipContext, "failback" | "isCutOff">> {
+export interface ContextOptions extends Partial<Pick<VipContext, "failback" | "isIsolated">> {
   /** The default is "c". */
   readonly node?: string;
   readonly info?: Partial<MemberInfo>;
@@ -109,8 +109,8 @@ export function membershipOf(
 }
 
 /** Each published list has the version 1. The wall clock stands at 1,000 ms. */
-export function contextOf(situation: Situation = {}): VipContext {
-  const { node = "c", failback = "sticky", isCutOff = () => false } = situation;
+export function contextOf(situation: ContextOptions = {}): VipContext {
+  const { node = "c", failback = "sticky", isIsolated = () => false } = situation;
   const members = Object.entries(situation.peers ?? {});
   const states = members.map(([name, { state = "alive" }]) => [name, state] as const);
   const own = new OwnClaims(node);
@@ -133,14 +133,14 @@ export function contextOf(situation: Situation = {}): VipContext {
     membership: membershipOf(node, Object.fromEntries(states)),
     own,
     peers,
-    fits: new FitCache(),
+    interfaceMatches: new InterfaceMatchCache(),
     random: { next: () => 0 },
     failback,
     readiness,
     newLinks: new PreemptDelay(LINK_DELAY_MS),
     subnetChanges: new SubnetChanges(),
     metalLbNodes: new Set(situation.metalLbNodes),
-    isCutOff,
+    isIsolated,
     wallMs: () => 1_000,
   };
 }

@@ -20,7 +20,7 @@ test.each<[string, Turns[], number]>([
   for (const [count, idleMs, busyMs] of history) {
     for (let turn = 0; turn < count; turn++) {
       now += idleMs + busyMs;
-      clock.endTurn({ idleMs, busyMs, isKernelSilent: false }, now);
+      clock.endIteration({ idleMs, busyMs, isKernelSilent: false }, now);
     }
   }
   const deadline = clock.read(now) + 100;

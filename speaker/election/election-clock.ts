@@ -27,7 +27,7 @@ const BURST_MS = 500;
 const STEP_MS = 25;
 const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
 
-interface Turn {
+interface Iteration {
   readonly idleMs: number;
   readonly busyMs: number;
   readonly isKernelSilent: boolean;
@@ -40,8 +40,8 @@ export class ElectionClock {
   #lostMs = 0;
   #isKernelSilent = false;
   /** Both times at the end of the last turn. */
-  #real: Instant = 0;
-  #own: Instant = 0;
+  #realTime: Instant = 0;
+  #electionTime: Instant = 0;
 
   /** How far the present overload has set this clock back. */
   get lostMs(): number {
@@ -50,7 +50,7 @@ export class ElectionClock {
 
   /** The election's time. */
   read(now: Instant): Instant {
-    return this.#own + (now - this.#real) / this.#slowdown;
+    return this.#electionTime + (now - this.#realTime) / this.#slowdown;
   }
 
   /** The real time until a deadline of the election. Negative if it has passed. */
@@ -62,15 +62,15 @@ export class ElectionClock {
    * Ends a turn of the packet thread, which has waited `idleMs` for work, and in which the
    * election's timeout has taken `busyMs`.
    */
-  endTurn({ idleMs, busyMs, isKernelSilent }: Turn, now: Instant): void {
-    const passedMs = now - this.#real;
+  endIteration({ idleMs, busyMs, isKernelSilent }: Iteration, now: Instant): void {
+    const passedMs = now - this.#realTime;
     this.#lostMs += passedMs - passedMs / this.#slowdown;
-    this.#own = this.read(now);
-    this.#real = now;
+    this.#electionTime = this.read(now);
+    this.#realTime = now;
     this.#isKernelSilent = isKernelSilent;
 
-    const sparedMs = (passedMs - busyMs) * SUSTAINABLE_LOAD + idleMs * IDLE_CREDIT;
-    const leftMs = Math.max(0, this.#excessMs - sparedMs);
+    const drainedMs = (passedMs - busyMs) * SUSTAINABLE_LOAD + idleMs * IDLE_CREDIT;
+    const leftMs = Math.max(0, this.#excessMs - drainedMs);
     if (leftMs === 0) this.#lostMs = 0;
     // A single pause of the process isn't overload, however long it was.
     const addedMs = Math.min(busyMs, BURST_MS) * (1 - SUSTAINABLE_LOAD);

@@ -4,7 +4,7 @@ import { addressOf, claimOf, infoOf, type Peer, contextOf, VIP } from "./context
 import { Gossip } from "./gossip.ts";
 import type { Member } from "./membership/membership.ts";
 import { Envelopes } from "./messages/envelope.ts";
-import type { ListUpdate, MemberRecord, Message } from "./messages/message.ts";
+import type { ClaimsUpdate, MemberRecord, Message } from "./messages/message.ts";
 import { PROFILES } from "./timing.ts";
 import type { VipContext } from "./vip/vip-view.ts";
 
@@ -60,7 +60,7 @@ function record(node: string, change: Partial<MemberRecord> = {}): MemberRecord 
   return { node, incarnation: 1, state: "alive", isDown: false, version: 1, ...change };
 }
 
-function listOf(publisher: string, version: number, base = 0): ListUpdate {
+function listOf(publisher: string, version: number, base = 0): ClaimsUpdate {
   const claims = [claimOf("leader")];
   return { publisher, base, version, info: infoOf(publisher), claims, removed: [] };
 }
@@ -148,7 +148,7 @@ describe("this node's claims", () => {
     node.gossip.merge(node.member(), [record("c", { version: 7 })], 0);
     expect(node.sent()).toMatchObject([{ body: { kind: "pull", publishers: ["c"] } }]);
     for (const version of [6, 7, 5]) node.gossip.update(node.member(), listOf("c", version), 0);
-    expect(node.gossip.former?.version).toBe(7);
+    expect(node.gossip.previousSpeakersClaims?.version).toBe(7);
     expect(node.around.peers.on(VIP)).toBeUndefined();
   });
 

@@ -16,7 +16,7 @@ import type { PeerClaims } from "./claims/peer-claims.ts";
 import type { ElectionOutput } from "./election-protocol.ts";
 import { isRunning, type Member, type Membership } from "./membership/membership.ts";
 import type { Envelopes } from "./messages/envelope.ts";
-import type { Body, ListUpdate, MemberRecord, Rumor } from "./messages/message.ts";
+import type { Body, ClaimsUpdate, MemberRecord, Rumor } from "./messages/message.ts";
 import type { Profile } from "./timing.ts";
 
 /** Most records in one message of a push-pull, so that reading it is a short step. */
@@ -43,7 +43,7 @@ export class Gossip {
   readonly #pulledAt = { direct: new Map<string, Instant>(), relayed: new Map<string, Instant>() };
   /** The lists that others have pulled, by requester. */
   readonly #outbox = new Map<string, Set<string>>();
-  #former: ListUpdate | undefined;
+  #previousSpeakersClaims: ClaimsUpdate | undefined;
   #digest = 0;
   /** The earliest time for the next push-pull. */
   #pushPullAt: Instant = LONG_AGO;
@@ -58,8 +58,8 @@ export class Gossip {
   }
 
   /** The claims of the previous speaker on this node, if another member remembers them. */
-  get former(): ListUpdate | undefined {
-    return this.#former;
+  get previousSpeakersClaims(): ClaimsUpdate | undefined {
+    return this.#previousSpeakersClaims;
   }
 
   /** `flush` has something to do. */
@@ -78,8 +78,8 @@ export class Gossip {
    * message says so, and the receiver can refute at once (Lifeguard's buddy system).
    */
   send(to: Member, body: Body, passOn: readonly MemberRecord[] = []): void {
-    const accused = to.state === "alive" ? [] : [to.node];
-    const records = this.#recordsOf([this.#options.membership.node, ...accused]);
+    const notAlive = to.state === "alive" ? [] : [to.node];
+    const records = this.#recordsOf([this.#options.membership.node, ...notAlive]);
     this.#post([to], body, [...records, ...passOn]);
   }
 
@@ -122,7 +122,8 @@ export class Gossip {
         if (left === 0) return;
         left -= 1;
         publishers.delete(publisher);
-        const update = publisher === membership.node ? own.whole() : peers.whole(publisher);
+        const update =
+          publisher === membership.node ? own.fullUpdate() : peers.fullUpdate(publisher);
         if (to !== undefined && update !== undefined) this.#post([to], { kind: "update", update });
       }
       this.#outbox.delete(requester);
@@ -137,10 +138,10 @@ export class Gossip {
       const member = membership.get(record.node);
       if (result === "refuted") this.broadcast(membership.node);
       if (result === "verify" && member !== undefined) verify(member, record, now);
-      const isOvertaken = record.node === membership.node && record.version > own.version;
+      const isVersionBehind = record.node === membership.node && record.version > own.version;
       // An earlier process on this node had a clock that was ahead, and this process has already
       // published a lower version, which the members ignore.
-      if (isOvertaken && own.version > 0) this.publishAbove(record.version);
+      if (isVersionBehind && own.version > 0) this.publishAbove(record.version);
     }
     const lacking = records.filter(({ node, version }) => this.#lacks(node, version));
     const publishers = lacking.map(({ node }) => node);
@@ -148,10 +149,10 @@ export class Gossip {
   }
 
   /** Applies an update of a node's claims. If earlier updates are missing, pulls the whole list. */
-  update(from: Member, update: ListUpdate, now: Instant): void {
+  update(from: Member, update: ClaimsUpdate, now: Instant): void {
     const { membership, peers } = this.#options;
     if (!this.#lacks(update.publisher, update.version)) return;
-    if (update.publisher === membership.node) this.#former = update;
+    if (update.publisher === membership.node) this.#previousSpeakersClaims = update;
     else if (!peers.apply(update)) this.#pull(from, [update.publisher], now);
   }
 
@@ -192,7 +193,7 @@ export class Gossip {
   #lacks(node: string, version: number): boolean {
     const { membership, own, peers } = this.#options;
     if (node === membership.node) {
-      return own.version === 0 && version > (this.#former?.version ?? 0);
+      return own.version === 0 && version > (this.#previousSpeakersClaims?.version ?? 0);
     }
     const member = membership.get(node);
     if (member === undefined || member.state === "dead") return false;

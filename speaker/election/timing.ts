@@ -12,7 +12,7 @@ export interface Profile {
   /** The longest outage of a node or a link that causes no failover. */
   readonly outageMs: number;
   /** How long a silent speaker keeps its VIPs if its kernel answers, or if all hosts are silent. */
-  readonly holdMs: number;
+  readonly suspicionTimeoutMs: number;
 }
 
 export const PROFILES: Readonly<Record<Profile["name"], Profile>> = {
@@ -23,7 +23,7 @@ export const PROFILES: Readonly<Record<Profile["name"], Profile>> = {
     ackTimeoutMs: 20,
     retryIntervalMs: 30,
     outageMs: 150,
-    holdMs: 4_000,
+    suspicionTimeoutMs: 4_000,
   },
   /** For most networks. Detects a dead node within 1.24 s. */
   default: {
@@ -32,7 +32,7 @@ export const PROFILES: Readonly<Record<Profile["name"], Profile>> = {
     ackTimeoutMs: 20,
     retryIntervalMs: 100,
     outageMs: 900,
-    holdMs: 4_000,
+    suspicionTimeoutMs: 4_000,
   },
   /** For virtual machines that pause for migrations and backups. Detects a dead node in 7.2 s. */
   calm: {
@@ -41,7 +41,7 @@ export const PROFILES: Readonly<Record<Profile["name"], Profile>> = {
     ackTimeoutMs: 100,
     retryIntervalMs: 500,
     outageMs: 6_000,
-    holdMs: 10_000,
+    suspicionTimeoutMs: 10_000,
   },
 };
 
@@ -51,12 +51,12 @@ export function detectionTimeMs({ probeIntervalMs, ackTimeoutMs, outageMs }: Pro
 }
 
 /** How long a speaker that announced its restart keeps its VIPs while its kernel answers. */
-export const RESTART_HOLD_MS = 20_000;
+export const RESTART_TIMEOUT_MS = 20_000;
 /**
  * Time in which a speaker learns the claims of the others: after its start, and after it regained
  * the quorum or the network.
  */
-export const CATCH_UP_MS = 1_000;
+export const LEARN_CLAIMS_MS = 1_000;
 /** If a turn of the packet thread is this much too late, the process was paused. */
 export const PAUSE_MS = 100;
 /** The longest time for which a speaker that is behind only reads the messages of its peers. */
@@ -98,4 +98,4 @@ export const SUBNET_DELAY_MS = 15_000;
  */
 export const LINK_DELAY_MS = 3_000;
 /** While a node or an interface keeps changing, its preempt delay grows up to this multiple. */
-export const MAX_DELAYS = 4;
+export const MAX_PREEMPT_DELAY_FACTOR = 4;

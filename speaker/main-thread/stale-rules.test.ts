@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import type { ToPacketThread } from "../both-threads/thread-protocol.ts";
-import type { Evidence } from "../election/vip/readiness.ts";
+import type { StaleRulesEvidence } from "../election/vip/readiness.ts";
 import { StaleRules } from "./stale-rules.ts";
 
 interface Speaker {
@@ -72,12 +72,12 @@ test("the evidence of a lost API server ends when the caches are up to date", ()
   expect(rules.areOn("own")).toBe(false);
 });
 
-test.each<[string, Evidence]>([
+test.each<[string, StaleRulesEvidence]>([
   ["kube-proxy", { isSynced: true, hasLostKubeProxy: true }],
   ["the API server", { isSynced: false }],
 ])("the evidence against another node ends when it has %s again", (_, lost) => {
   const { rules } = start();
-  const publish = (evidence: Evidence): boolean[] => {
+  const publish = (evidence: StaleRulesEvidence): boolean[] => {
     const info = { hasQuorum: true, isStopping: false, interfaces: [], macs: [], ...evidence };
     rules.onThreadMessage({ kind: "memberInfo", node: "other", info });
     return ["other", "third", "own"].map((node) => rules.areOn(node));

@@ -16,7 +16,7 @@ import type { ElectionIo } from "./packet-loop-system.ts";
 /** An elector that only decides who leads. Its answers and announcements follow from that. */
 export abstract class FakeElector implements Elector {
   readonly answers = new Map<string, Answer>();
-  readonly isCutOff = false;
+  readonly isIsolated = false;
   readonly isKernelSilent = false;
   identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
 

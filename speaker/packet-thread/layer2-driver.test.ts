@@ -38,7 +38,7 @@ class AnnouncingNode {
       elector: {
         answers: this.#answers,
         identity: { isSynced: true, hasQuorum: true, mac: ETH0.mac },
-        isCutOff: false,
+        isIsolated: false,
         proxyMac: () => undefined,
       },
       probeToken: createProbeToken(seededRandom(1)),

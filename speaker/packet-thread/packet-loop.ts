@@ -10,9 +10,9 @@
 
 import { STOP_STEPS_MS } from "../both-threads/stop-times.ts";
 import type { PacketThreadMessage, TableSlice } from "../both-threads/table-queue.ts";
-import { CatchUp } from "../election/catch-up.ts";
 import { ElectionClock } from "../election/election-clock.ts";
 import type { ElectionInput, ElectionOutput, Elector } from "../election/election-protocol.ts";
+import { MessageBacklog } from "../election/message-backlog.ts";
 import { createProbeToken } from "../layer2/probe-token.ts";
 import { type Instant, isDue } from "../state-machine/machine.ts";
 import { HostChecker } from "./host-checker.ts";
@@ -47,7 +47,7 @@ interface SliceCursor {
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
-  readonly #catchUp = new CatchUp();
+  readonly #backlog = new MessageBacklog();
   readonly #electionClock = new ElectionClock();
   readonly #interfaces: InterfaceSockets;
   readonly #layer2: Layer2Driver;
@@ -130,7 +130,7 @@ export class PacketLoop {
 
   /** False after a pause, until the election has learned who leads now. */
   get mayAnswer(): boolean {
-    return this.#catchUp.mayAnswer;
+    return this.#backlog.mayAnswer;
   }
 
   /** The first half of a turn. Returns the longest wait, in whole milliseconds. */
@@ -149,12 +149,12 @@ export class PacketLoop {
     // BFD comes first, because its deadlines are the shortest.
     this.#serve(bfd, ready);
     const begin = clock.now();
-    this.#catchUp.beginTurn(Math.max(begin - this.#wakeAt, this.#lastTurnMs));
+    this.#backlog.beginIteration(Math.max(begin - this.#wakeAt, this.#lastTurnMs));
     this.#serve(electionIo, ready);
     this.#serve(this.#hostChecker, ready);
     if (this.#msUntilElectionTimeout() <= 0) this.#readOrTimeOut();
     const now = clock.now();
-    if (!this.#catchUp.defersFrames(now - begin, now)) this.#serve(this.#interfaces, ready);
+    if (!this.#backlog.defersFrames(now - begin, now)) this.#serve(this.#interfaces, ready);
     this.#readMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
@@ -176,7 +176,7 @@ export class PacketLoop {
     // A thread that wakes up late has waited for the CPU, and not for work.
     const idleMs = Math.min(begin, this.#wakeAt) - this.#waitsSince;
     const { isKernelSilent } = this.#elector;
-    this.#electionClock.endTurn({ idleMs, busyMs: this.#timeoutMs, isKernelSilent }, now);
+    this.#electionClock.endIteration({ idleMs, busyMs: this.#timeoutMs, isKernelSilent }, now);
     this.#timeoutMs = 0;
     if (wasReported || this.#electionClock.lostMs < REPORT_OVERLOAD_MS) return;
     const msg =
@@ -207,7 +207,7 @@ export class PacketLoop {
   }
 
   #msUntilElectionTimeout(): number {
-    if (this.#catchUp.isBehind) return 0;
+    if (this.#backlog.isBehind) return 0;
     const deadline = this.#elector.nextTimeout() ?? Infinity;
     return this.#electionClock.msUntil(deadline, this.#system.clock.now());
   }
@@ -220,7 +220,7 @@ export class PacketLoop {
     const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
     const mayWait = hasMessages && this.#stopBy === undefined;
     const begin = this.#system.clock.now();
-    if (this.#catchUp.defersTimeout(mayWait, begin)) return;
+    if (this.#backlog.defersTimeout(mayWait, begin)) return;
     this.#elect([{ kind: "timeout" }]);
     this.#timeoutMs = this.#system.clock.now() - begin;
   }

@@ -97,7 +97,7 @@ export function powerOffForGood(cluster: Cluster, node: NodeId): void {
 export function killForGood(cluster: Cluster, node: NodeId): void {
   const end = cluster.fault("kill", `${nodeName(node)} for good`);
   cluster.node(node).kill(cluster.now);
-  cluster.at(cluster.now + PROFILES.default.holdMs - 2000, end);
+  cluster.at(cluster.now + PROFILES.default.suspicionTimeoutMs - 2000, end);
 }
 
 /** Kubernetes is stopped on the node, as by `k3s-killall.sh`. Only its kernel still answers. */

@@ -76,7 +76,7 @@ export const canaries: readonly Canary[] = [
         ...options.profile,
         probeIntervalMs: 30,
         retryIntervalMs: 10,
-        holdMs: 60,
+        suspicionTimeoutMs: 60,
       };
       return election({ ...options, profile }, random, wallMs);
     },

@@ -18,8 +18,8 @@ export function wrapped(machine: Elector, wrap: Wrap): Elector {
     nextTimeout: () => machine.nextTimeout(),
     proxyMac: (address, index) => machine.proxyMac(address, index),
     answers: machine.answers,
-    get isCutOff() {
-      return machine.isCutOff;
+    get isIsolated() {
+      return machine.isIsolated;
     },
     get isKernelSilent() {
       return machine.isKernelSilent;

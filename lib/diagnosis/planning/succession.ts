@@ -5,7 +5,7 @@
  */
 import type { AddressRow } from "../../placement/address-table.ts";
 import type { Candidate } from "../../placement/eligibility.ts";
-import { compareStandings } from "../../placement/order.ts";
+import { comparePriorities } from "../../placement/order.ts";
 import { rank } from "../../placement/rank.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 
@@ -47,13 +47,18 @@ function firstOf(
   leader: string | undefined,
 ): string | undefined {
   const ranked = rank(group, candidates);
-  const ranking = {
+  const options = {
     isSticky: speakers.failback === "sticky",
-    placeOf: (node: string) => ranked.indexOf(node),
+    rankOf: (node: string) => ranked.indexOf(node),
   };
-  const standings = candidates.map((candidate) => {
+  const priorities = candidates.map((candidate) => {
     const { node } = candidate;
-    return { ...candidate, fit: 1, isReady: !notReady.has(node), isLeader: node === leader };
+    return {
+      ...candidate,
+      interfaceScore: 1,
+      isReady: !notReady.has(node),
+      isLeader: node === leader,
+    };
   });
-  return standings.sort((a, b) => compareStandings(a, b, ranking))[0]?.node;
+  return priorities.sort((a, b) => comparePriorities(a, b, options))[0]?.node;
 }

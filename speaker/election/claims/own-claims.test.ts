@@ -50,7 +50,7 @@ test("repeating what is known is no change", () => {
 test("no update has more than the 20,000 claims that a receiver accepts", () => {
   const own = published();
   for (let index = 0; index <= 20_000; index++) own.set({ ...first, address: String(index) });
-  expect(own.whole().claims.length).toBe(20_000);
+  expect(own.fullUpdate().claims.length).toBe(20_000);
   expect(own.nextUpdate().claims.length).toBe(20_000);
   expect(own.nextUpdate().claims.length).toBe(1);
 });

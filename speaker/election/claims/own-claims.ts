@@ -1,7 +1,7 @@
 /** This node's claims. Changes are collected, and then published together as one new version. */
 
 import { isDeepStrictEqual } from "node:util";
-import { type Claim, type ListUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
+import { type Claim, type ClaimsUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
 export class OwnClaims {
   readonly #node: string;
@@ -63,21 +63,21 @@ export class OwnClaims {
   }
 
   /** Jumps to `version`. Returns all claims, because no member has a base for a partial update. */
-  publishFrom(version: number): ListUpdate {
+  publishFrom(version: number): ClaimsUpdate {
     this.#version = version;
     this.#changed.clear();
     this.#hasNewInfo = false;
-    return this.whole();
+    return this.fullUpdate();
   }
 
-  whole(): ListUpdate {
+  fullUpdate(): ClaimsUpdate {
     const claims = [...this.#claims.values()].slice(0, MAX_CLAIMS);
     const version = this.#version;
     return { publisher: this.#node, base: 0, version, info: this.#info, claims, removed: [] };
   }
 
   /** The next version. Changes above the limit of a message stay for the next call. */
-  nextUpdate(): ListUpdate {
+  nextUpdate(): ClaimsUpdate {
     const changed = [...this.#changed].slice(0, MAX_CLAIMS);
     for (const address of changed) this.#changed.delete(address);
     const info = this.#hasNewInfo ? this.#info : undefined;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { claimOf, infoOf, SECOND_VIP, VIP, macOf } from "../context-fake.ts";
-import type { ListUpdate } from "../messages/message.ts";
+import type { ClaimsUpdate } from "../messages/message.ts";
 import { PeerClaims } from "./peer-claims.ts";
 
 const first = claimOf("leader");
 const second = claimOf("pending", { address: SECOND_VIP });
 const info = infoOf("a");
-const whole: ListUpdate = {
+const whole: ClaimsUpdate = {
   publisher: "a",
   base: 0,
   version: 5,
@@ -49,7 +49,7 @@ describe("an update", () => {
     const { peers, events } = copy();
     expect(peers.apply({ ...changes, removed: ["10.9.9.9"] })).toBe(true);
     expect(events).toEqual([`${SECOND_VIP} pending`]);
-    expect(peers.whole("a")).toEqual({ ...whole, version: 6, claims: [first, second] });
+    expect(peers.fullUpdate("a")).toEqual({ ...whole, version: 6, claims: [first, second] });
     expect([...peers.addressesOf("a")]).toEqual([VIP, SECOND_VIP]);
   });
 
@@ -60,7 +60,7 @@ describe("an update", () => {
     expect(peers.on(VIP)).toEqual(new Map([["b", first]]));
   });
 
-  test.each<[string, ListUpdate]>([
+  test.each<[string, ClaimsUpdate]>([
     ["after a gap", { ...changes, base: 6, version: 7 }],
     ["without any info of the node", { ...changes, publisher: "b", base: 0 }],
   ])("is refused %s", (_, update) => {
@@ -79,16 +79,16 @@ test("a copy lacks only higher versions", () => {
 describe("the claims of a dead member", () => {
   test("end, and aren't passed on or changed", () => {
     const { peers, events } = copy();
-    peers.empty("a");
+    peers.dropClaims("a");
     expect(events).toEqual([`${VIP} gone`]);
     expect(peers.versionOf("a")).toBe(0);
-    expect([peers.whole("a"), peers.whole("unknown")]).toEqual([undefined, undefined]);
+    expect([peers.fullUpdate("a"), peers.fullUpdate("unknown")]).toEqual([undefined, undefined]);
     expect(peers.apply(changes)).toBe(false);
   });
 
   test("are wanted again only if it serves again", () => {
     const { peers } = copy();
-    peers.empty("a");
+    peers.dropClaims("a");
     expect(peers.lacks("a", 5, false)).toBe(false);
     expect(peers.lacks("a", 5, true)).toBe(true);
   });

@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { dropOldest } from "../../../lib/drop-oldest.ts";
-import { type Claim, type ListUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
+import { type Claim, type ClaimsUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
 /** Most MAC addresses that are remembered. The oldest is forgotten first. */
 const MAX_KNOWN_MACS = 50_000;
@@ -29,7 +29,7 @@ interface Copy {
   readonly info: MemberInfo;
   readonly claims: Map<string, Claim>;
   /** The claims were dropped when the member died, so only a whole list can update the copy. */
-  isVoid: boolean;
+  areClaimsDropped: boolean;
 }
 
 export class PeerClaims {
@@ -52,7 +52,7 @@ export class PeerClaims {
   /** The version of the node's claims that this node can pass on, or 0 if it has none. */
   versionOf(node: string): number {
     const copy = this.#copies.get(node);
-    return copy === undefined || copy.isVoid ? 0 : copy.version;
+    return copy === undefined || copy.areClaimsDropped ? 0 : copy.version;
   }
 
   /** The claims on an address, by node. */
@@ -78,12 +78,17 @@ export class PeerClaims {
   }
 
   /** Applies an update that the copy lacks. Returns false if earlier updates are missing. */
-  apply({ publisher, base, version, info, claims, removed }: ListUpdate): boolean {
+  apply({ publisher, base, version, info, claims, removed }: ClaimsUpdate): boolean {
     const before = this.#copies.get(publisher);
     const newInfo = info ?? before?.info;
     const lacksBase = base !== 0 && base !== this.versionOf(publisher);
     if (newInfo === undefined || lacksBase) return false;
-    const copy = { version, info: newInfo, claims: before?.claims ?? new Map(), isVoid: false };
+    const copy = {
+      version,
+      info: newInfo,
+      claims: before?.claims ?? new Map(),
+      areClaimsDropped: false,
+    };
     this.#copies.set(publisher, copy);
     const kept = new Set(claims.map(({ address }) => address));
     const gone = base === 0 ? [...copy.claims.keys()].filter((each) => !kept.has(each)) : removed;
@@ -92,30 +97,30 @@ export class PeerClaims {
     if (info === undefined) return true;
     for (const mac of info.macs) this.#rememberMac(mac, publisher);
     const expected = { ...before?.info, hasQuorum: info.hasQuorum };
-    const isKnown = before?.isVoid === false && isDeepStrictEqual(expected, info);
+    const isKnown = before?.areClaimsDropped === false && isDeepStrictEqual(expected, info);
     if (isKnown) this.#events.quorumChanged(publisher);
-    else this.#events.infoChanged(publisher, info, before?.info, before?.isVoid === true);
+    else this.#events.infoChanged(publisher, info, before?.info, before?.areClaimsDropped === true);
     return true;
   }
 
   /** All claims of the node, for a member that lacks them. */
-  whole(publisher: string): ListUpdate | undefined {
+  fullUpdate(publisher: string): ClaimsUpdate | undefined {
     const copy = this.#copies.get(publisher);
-    if (copy === undefined || copy.isVoid) return undefined;
+    if (copy === undefined || copy.areClaimsDropped) return undefined;
     const { version, info, claims } = copy;
     return { publisher, base: 0, version, info, claims: [...claims.values()], removed: [] };
   }
 
   /** Drops the claims of a member that is dead, but keeps its info. */
-  empty(node: string): void {
+  dropClaims(node: string): void {
     const copy = this.#copies.get(node);
     if (copy === undefined) return;
-    copy.isVoid = true;
+    copy.areClaimsDropped = true;
     for (const address of copy.claims.keys()) this.#remove(node, copy, address);
   }
 
   forget(node: string): void {
-    this.empty(node);
+    this.dropClaims(node);
     this.#copies.delete(node);
   }
 

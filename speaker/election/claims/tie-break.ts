@@ -27,7 +27,7 @@ export function beats(a: NodeClaim, b: NodeClaim): boolean {
  * quorum stays, then the one that reaches the API server, and then the one with the lower MAC
  * address. Both can have a quorum if one of them hasn't heard of a new node.
  */
-export function yieldsTo(own: LeaderIdentity, rival: LeaderIdentity): boolean {
-  if (own.hasQuorum !== rival.hasQuorum) return !own.hasQuorum;
-  return own.isSynced === rival.isSynced ? rival.mac < own.mac : rival.isSynced;
+export function yieldsTo(own: LeaderIdentity, other: LeaderIdentity): boolean {
+  if (own.hasQuorum !== other.hasQuorum) return !own.hasQuorum;
+  return own.isSynced === other.isSynced ? other.mac < own.mac : other.isSynced;
 }

@@ -259,15 +259,15 @@ describe("a node that is cut off", () => {
 
   test("knows that after 450 ms without a frame, unless it's alone", () => {
     const { detector } = cutOff();
-    expect([detector.isCutOff(450), detector.isCutOff(451)]).toEqual([false, true]);
-    expect(new Network({}).detector.isCutOff(451)).toBe(false);
+    expect([detector.isIsolated(450), detector.isIsolated(451)]).toEqual([false, true]);
+    expect(new Network({}).detector.isIsolated(451)).toBe(false);
   });
 
   test("is so for another second if the silence was long enough for verdicts", () => {
     const { detector } = cutOff();
     const isCutOffAt = (now: number): boolean => {
       detector.received(now);
-      return detector.isCutOff(now);
+      return detector.isIsolated(now);
     };
     expect([899, 1_800, 2_200, 2_799, 2_800].map(isCutOffAt)).toEqual([
       false,
@@ -281,7 +281,7 @@ describe("a node that is cut off", () => {
   test("doesn't count its own stall as silence", () => {
     const { detector } = cutOff();
     detector.stalled(1_000);
-    expect([detector.isCutOff(1_450), detector.isCutOff(1_451)]).toEqual([false, true]);
+    expect([detector.isIsolated(1_450), detector.isIsolated(1_451)]).toEqual([false, true]);
   });
 
   test("waits 4 s with its verdict", () => {

@@ -7,7 +7,7 @@
  * in rounds: directly, through another member, and at the kernel. The member is
  *
  * - suspect after one round;
- * - dead when its speaker has been silent for `holdMs`, or for RESTART_HOLD_MS if it has left;
+ * - dead when its speaker has been silent for `holdMs`, or for RESTART_TIMEOUT_MS if it has left;
  * - dead, and its node down, while its kernel has missed the rounds of the profile's `outageMs`,
  *   whatever the member's state was before.
  *
@@ -19,7 +19,7 @@
 
 import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
 import type { Rumor } from "../messages/message.ts";
-import { CATCH_UP_MS, type Profile, RESTART_HOLD_MS } from "../timing.ts";
+import { LEARN_CLAIMS_MS, type Profile, RESTART_TIMEOUT_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
 import { MAX_ALL_PAIRS } from "./observers.ts";
 
@@ -31,9 +31,9 @@ const MAX_DEAD_PROBES = 32;
  */
 const MAX_PROBES = 64;
 /** A node that has received nothing for this number of probe intervals is cut off. */
-const CUT_OFF_INTERVALS = 1.5;
+const ISOLATION_INTERVALS = 1.5;
 /** A late round counts for all that were due since the last one, up to this number. */
-const MAX_ROUND_WEIGHT = 4;
+const MAX_LATE_RETRY_WEIGHT = 4;
 
 export interface FailureDetectorOptions {
   readonly membership: Membership;
@@ -52,12 +52,12 @@ interface Probe {
   /** When the silence began to count. */
   sentAt: Instant;
   /** The time of the last round, and of the next one. */
-  roundAt: Instant;
+  retriedAt: Instant;
   nextAt: Instant;
   /** At least one round was sent. */
   isRetried: boolean;
   /** Number of rounds without an answer of the kernel. */
-  kernelRounds: number;
+  missedKernelProbes: number;
   /** The rounds have already started over once, because this node was cut off. */
   hasRestarted: boolean;
 }
@@ -71,7 +71,7 @@ export class FailureDetector {
   /** Random, so that an acknowledgement for another speaker or process can't be replayed here. */
   readonly #firstSequence: number;
   #sequence: number;
-  #deadTurn = 0;
+  #nextDeadIndex = 0;
   #nextInterval: Instant = LONG_AGO;
   #receivedAt: Instant | undefined;
   /**
@@ -97,13 +97,13 @@ export class FailureDetector {
    * This node receives nothing, or has only just begun to receive again, and may still consider
    * live members dead.
    */
-  isCutOff(now: Instant): boolean {
-    return !this.isReceiving(now) || isWithin(CATCH_UP_MS, this.#reconnectedAt, now);
+  isIsolated(now: Instant): boolean {
+    return !this.isReceiving(now) || isWithin(LEARN_CLAIMS_MS, this.#reconnectedAt, now);
   }
 
   /** A member's kernel has missed a whole round. A busy speaker can't be the cause of that. */
   get isKernelSilent(): boolean {
-    return this.#probes.values().some(({ kernelRounds }) => kernelRounds > 1);
+    return this.#probes.values().some(({ missedKernelProbes }) => missedKernelProbes > 1);
   }
 
   /** Something has arrived a moment ago, or this node is the only one. */
@@ -111,7 +111,7 @@ export class FailureDetector {
     const { membership, profile } = this.#options;
     if (membership.size === 0) return true;
     if (this.#receivedAt === undefined) return false;
-    return now <= this.#receivedAt + CUT_OFF_INTERVALS * profile.probeIntervalMs;
+    return now <= this.#receivedAt + ISOLATION_INTERVALS * profile.probeIntervalMs;
   }
 
   /**
@@ -119,9 +119,9 @@ export class FailureDetector {
    * nothing at all, the fault may be its own. But it may also be the last node alive, so it waits
    * only for a limited time. Without a link, the fault is its own, so it waits without a limit.
    */
-  #mayJudge(since: Instant, now: Instant): boolean {
+  #mayDeclareDead(since: Instant, now: Instant): boolean {
     if (this.#linkSince === undefined) return this.isReceiving(now);
-    const deadline = Math.max(since, this.#linkSince) + this.#options.profile.holdMs;
+    const deadline = Math.max(since, this.#linkSince) + this.#options.profile.suspicionTimeoutMs;
     return this.isReceiving(now) || now >= deadline;
   }
 
@@ -168,11 +168,11 @@ export class FailureDetector {
       if (member.state === "dead") this.#probes.delete(member.node);
       const probe = this.#probes.get(member.node);
       if (probe === undefined) continue;
-      probe.kernelRounds = 0;
+      probe.missedKernelProbes = 0;
       if (member.state === "alive") continue;
       // The speaker is slow or restarts. Fast rounds wouldn't change when its hold ends.
-      const holdEnd = probe.sentAt + this.#holdOf(member);
-      const slowAt = Math.min(probe.roundAt + profile.probeIntervalMs, holdEnd);
+      const timeoutAt = probe.sentAt + this.#remainingTimeoutMs(member);
+      const slowAt = Math.min(probe.retriedAt + profile.probeIntervalMs, timeoutAt);
       probe.nextAt = Math.max(probe.nextAt, slowAt);
     }
   }
@@ -196,9 +196,9 @@ export class FailureDetector {
     }
     const isKnownBetter = this.#observed.has(member.node) || this.#probes.has(member.node);
     if (isKnownBetter || this.#probes.size >= MAX_PROBES) return;
-    const silentForMs = isDown ? this.#options.profile.outageMs : this.#holdOf(member);
+    const silentForMs = isDown ? this.#options.profile.outageMs : this.#remainingTimeoutMs(member);
     const probe = this.#begin(member, now - silentForMs, now);
-    if (isDown) probe.kernelRounds = this.#kernelLimit - 1;
+    if (isDown) probe.missedKernelProbes = this.#maxMissedKernelProbes - 1;
   }
 
   /** Probes the observed members at the next timeout, because they have changed. */
@@ -232,7 +232,7 @@ export class FailureDetector {
       if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);
     }
     if (now < this.#nextInterval) return false;
-    this.#nextInterval = nextBeat(this.#nextInterval, this.#options.profile.probeIntervalMs, now);
+    this.#nextInterval = nextTick(this.#nextInterval, this.#options.profile.probeIntervalMs, now);
     this.#probeObserved(now);
     return true;
   }
@@ -258,12 +258,12 @@ export class FailureDetector {
    */
   #probeDead(dead: readonly Member[], now: Instant): void {
     const count = Math.min(dead.length, MAX_DEAD_PROBES);
-    const start = this.#deadTurn;
-    this.#deadTurn += count;
+    const start = this.#nextDeadIndex;
+    this.#nextDeadIndex += count;
     for (let index = 0; index < count; index++) {
       const member = dead[(start + index) % dead.length];
       if (member === undefined || this.#probes.has(member.node)) continue;
-      if (member.isDown || this.#probes.size >= MAX_PROBES) this.#sendRound(member);
+      if (member.isDown || this.#probes.size >= MAX_PROBES) this.#sendRetry(member);
       else this.#retry(member, this.#begin(member, now, now), now);
     }
   }
@@ -272,10 +272,10 @@ export class FailureDetector {
     const probe = {
       beganAt: sentAt,
       sentAt,
-      roundAt: sentAt,
+      retriedAt: sentAt,
       nextAt,
       isRetried: false,
-      kernelRounds: 0,
+      missedKernelProbes: 0,
       hasRestarted: false,
     };
     this.#probes.set(node, probe);
@@ -284,28 +284,28 @@ export class FailureDetector {
 
   #retry(member: Member, probe: Probe, now: Instant): void {
     const { membership, profile } = this.#options;
-    const mayJudge = this.#mayJudge(probe.beganAt, now);
-    if (mayJudge && this.#isExhausted(member, probe, now)) {
-      const isDown = probe.kernelRounds >= this.#kernelLimit;
+    const mayDeclareDead = this.#mayDeclareDead(probe.beganAt, now);
+    if (mayDeclareDead && this.#isExhausted(member, probe, now)) {
+      const isDown = probe.missedKernelProbes >= this.#maxMissedKernelProbes;
       this.#probes.delete(member.node);
       if (isDown) this.#options.down(member, now - probe.sentAt);
       membership.declare(member, "dead", isDown);
       return;
     }
     if (member.state === "alive" && probe.isRetried) membership.declare(member, "suspect");
-    this.#sendRound(member);
-    const dueRounds = Math.floor((now - probe.roundAt) / profile.retryIntervalMs);
-    const isLate = probe.kernelRounds > 0 && dueRounds > 1;
-    probe.kernelRounds += isLate ? Math.min(dueRounds, MAX_ROUND_WEIGHT) : 1;
-    probe.roundAt = now;
+    this.#sendRetry(member);
+    const dueRetries = Math.floor((now - probe.retriedAt) / profile.retryIntervalMs);
+    const isLate = probe.missedKernelProbes > 0 && dueRetries > 1;
+    probe.missedKernelProbes += isLate ? Math.min(dueRetries, MAX_LATE_RETRY_WEIGHT) : 1;
+    probe.retriedAt = now;
     probe.isRetried = true;
     probe.nextAt =
-      mayJudge && this.#isExhausted(member, probe, now)
+      mayDeclareDead && this.#isExhausted(member, probe, now)
         ? now + profile.ackTimeoutMs
-        : nextBeat(probe.nextAt, profile.retryIntervalMs, now);
+        : nextTick(probe.nextAt, profile.retryIntervalMs, now);
   }
 
-  #sendRound(target: Member): void {
+  #sendRetry(target: Member): void {
     const { membership, random, ping, pingReq, probeKernel } = this.#options;
     this.#sequence += 1;
     ping([target], this.#sequence);
@@ -327,35 +327,35 @@ export class FailureDetector {
   #restart(probe: Probe, now: Instant): void {
     if (!probe.hasRestarted) {
       probe.sentAt = now;
-      probe.kernelRounds = 0;
+      probe.missedKernelProbes = 0;
     }
     probe.isRetried = false;
-    probe.kernelRounds = Math.min(probe.kernelRounds, this.#kernelLimit - 1);
+    probe.missedKernelProbes = Math.min(probe.missedKernelProbes, this.#maxMissedKernelProbes - 1);
     probe.hasRestarted = true;
     probe.nextAt = now;
   }
 
   #isExhausted(member: Member, probe: Probe, now: Instant): boolean {
-    const isHoldOver = now >= probe.sentAt + this.#holdOf(member);
-    const isSpeakerGone = isHoldOver && probe.isRetried;
-    const isKernelGone = probe.kernelRounds >= this.#kernelLimit;
+    const hasTimedOut = now >= probe.sentAt + this.#remainingTimeoutMs(member);
+    const isSpeakerGone = hasTimedOut && probe.isRetried;
+    const isKernelGone = probe.missedKernelProbes >= this.#maxMissedKernelProbes;
     return (isSpeakerGone && member.state !== "dead") || isKernelGone;
   }
 
   /** Rounds that a kernel must miss. The last one is sent after `outageMs` has passed. */
-  get #kernelLimit(): number {
+  get #maxMissedKernelProbes(): number {
     const { outageMs, retryIntervalMs } = this.#options.profile;
     return Math.ceil(outageMs / retryIntervalMs) + 1;
   }
 
   /** The hold time that is left at the first failed probe, one interval after the last answer. */
-  #holdOf({ state }: Member): number {
-    const { holdMs, probeIntervalMs } = this.#options.profile;
-    return (state === "left" ? RESTART_HOLD_MS : holdMs) - probeIntervalMs;
+  #remainingTimeoutMs({ state }: Member): number {
+    const { suspicionTimeoutMs, probeIntervalMs } = this.#options.profile;
+    return (state === "left" ? RESTART_TIMEOUT_MS : suspicionTimeoutMs) - probeIntervalMs;
   }
 }
 
 /** The next deadline of a periodic timer. It doesn't drift, and doesn't catch up after a stall. */
-function nextBeat(planned: Instant, intervalMs: number, now: Instant): Instant {
+function nextTick(planned: Instant, intervalMs: number, now: Instant): Instant {
   return planned + intervalMs / 2 > now ? planned + intervalMs : now + intervalMs;
 }

@@ -147,9 +147,9 @@ export class Membership {
   #refute({ incarnation, state }: Rumor): MergeResult {
     // A higher incarnation comes from an earlier process on this node, whose clock was ahead.
     const isNewer = incarnation > this.#incarnation;
-    const isAccused = this.#state === "alive" && state !== "alive";
-    const isCurrentAccusation = isAccused && incarnation === this.#incarnation;
-    if (!isNewer && !isCurrentAccusation) return "done";
+    const isReportedFailed = this.#state === "alive" && state !== "alive";
+    const isCurrentReport = isReportedFailed && incarnation === this.#incarnation;
+    if (!isNewer && !isCurrentReport) return "done";
     this.#incarnation = incarnation + 1;
     // A suspicion needs no broadcast: only this node's observers know of it, and the next
     // acknowledgement tells them the new incarnation.

@@ -50,7 +50,7 @@ export class Announcements {
    * about it. A bridge without an uplink, such as that of a pod network, announces the VIPs outside
    * all subnets too. It counts only if the user names it, or if the VIP is in its own subnet.
    */
-  networksOf(vip: Vip, address: string): NetworkInterface[] {
+  conflictDetectionInterfaces(vip: Vip, address: string): NetworkInterface[] {
     const interfaces = this.interfacesFor(vip, address);
     if (vip.interfacesOf(this.#node) !== "all") return interfaces;
     return interfaces.filter((each) => each.isHostOnly !== true || isInSubnet(each, address));

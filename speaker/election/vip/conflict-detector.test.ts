@@ -1,10 +1,18 @@
 import { expect, test } from "vitest";
-import { infoOf, linkOf, rowOf, type Situation, contextOf, VIP, macOf } from "../context-fake.ts";
+import {
+  infoOf,
+  linkOf,
+  rowOf,
+  type ContextOptions,
+  contextOf,
+  VIP,
+  macOf,
+} from "../context-fake.ts";
 import type { AddressReply } from "../election-protocol.ts";
 import { ConflictDetector } from "./conflict-detector.ts";
 import { Vip, VipTable } from "./vip-table.ts";
 
-interface Case extends Situation, Partial<Omit<AddressReply, "kind">> {
+interface Case extends ContextOptions, Partial<Omit<AddressReply, "kind">> {
   readonly candidates?: string;
 }
 

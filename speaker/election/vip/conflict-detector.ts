@@ -14,7 +14,7 @@ import type { VipContext } from "./vip-view.ts";
 /** Most nodes with unknown MAC addresses that a report names. */
 const MAX_UNKNOWN_PEERS = 20;
 
-export type Responder = Pick<InUse, "by" | "node" | "isUnconfirmed">;
+export type ReplySender = Pick<InUse, "by" | "node" | "isUnconfirmed">;
 
 export class ConflictDetector {
   readonly #context: VipContext;
@@ -30,7 +30,7 @@ export class ConflictDetector {
   }
 
   /** Finds out who has sent the reply. Undefined if the election must ignore the reply. */
-  identify(reply: AddressReply, vip: Vip): Responder | undefined {
+  identify(reply: AddressReply, vip: Vip): ReplySender | undefined {
     const { address, mac, leader, gateway, kernelsAnswer } = reply;
     const { membership, peers, metalLbNodes } = this.#context;
     const node = this.nodeOf(mac);
@@ -65,7 +65,7 @@ export class ConflictDetector {
    * Identifies a speaker that has returned the probe's nonce. `named` is the node whose MAC address
    * the reply gives for the VIP: the speaker's own node, or the one that it's a proxy for.
    */
-  #identifySpeaker(leader: LeaderIdentity, named: string | undefined): Responder | undefined {
+  #identifySpeaker(leader: LeaderIdentity, named: string | undefined): ReplySender | undefined {
     const { membership, own } = this.#context;
     const node = this.nodeOf(leader.mac);
     const member = membership.get(node);

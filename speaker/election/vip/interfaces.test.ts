@@ -10,7 +10,7 @@ import {
   type MemberInfo,
   type PeerInterface,
 } from "../messages/message.ts";
-import { describeInterfaces, neighborOf, selectInterfaces } from "./interfaces.ts";
+import { describeInterfaces, interfaceInSameNetwork, selectInterfaces } from "./interfaces.ts";
 
 function peerInterface(name: string, cidrs: readonly string[]): PeerInterface {
   return {
@@ -30,8 +30,8 @@ const secondary = { ...peerInterface("eth2", ["10.0.0.6/24"]), isSecondary: true
 
 describe("a VIP", () => {
   function select(all: PeerInterface[], address: string, named?: string[]): string {
-    const { interfaces, fit } = selectInterfaces(all, address, named ?? "all");
-    return [fit, ...interfaces.map(({ name }) => name)].join(" ");
+    const { interfaces, match } = selectInterfaces(all, address, named ?? "all");
+    return [match, ...interfaces.map(({ name }) => name)].join(" ");
   }
 
   test("is announced only in its own subnet", () => {
@@ -62,10 +62,10 @@ describe("a VIP", () => {
 
 test("an interface finds its neighbor on another node by subnet, or else by name", () => {
   const ens3 = peerInterface("ens3", ["10.0.0.9/24"]);
-  expect(neighborOf(eth0, [vlan40, ens3])).toBe(ens3);
-  expect(neighborOf(eth0, [vlan40, { ...vlan40, name: "eth0" }])).toBeUndefined();
-  expect(neighborOf(eth1, [vlan40, { ...ens3, name: "eth1" }])?.name).toBe("eth1");
-  expect(neighborOf({ ...ens3, name: "eth1" }, [vlan40, eth1])).toBe(eth1);
+  expect(interfaceInSameNetwork(eth0, [vlan40, ens3])).toBe(ens3);
+  expect(interfaceInSameNetwork(eth0, [vlan40, { ...vlan40, name: "eth0" }])).toBeUndefined();
+  expect(interfaceInSameNetwork(eth1, [vlan40, { ...ens3, name: "eth1" }])?.name).toBe("eth1");
+  expect(interfaceInSameNetwork({ ...ens3, name: "eth1" }, [vlan40, eth1])).toBe(eth1);
 });
 
 describe("what a node publishes", () => {
@@ -82,7 +82,7 @@ describe("what a node publishes", () => {
   function received(links: readonly NetworkInterface[]): MemberInfo | undefined {
     const own = new OwnClaims("node1");
     own.setInfo(describeInterfaces(links));
-    const update = own.whole();
+    const update = own.fullUpdate();
     const message: Message = { sender: "node1", records: [], body: { kind: "update", update } };
     const body = decodeMessage(encodeMessage(message))?.body;
     return body?.kind === "update" ? body.update.info : undefined;
@@ -107,8 +107,8 @@ describe("what a node publishes", () => {
     const docker = { ...link(2, ["192.168.16.1/20"]), isHostOnly: true } as const;
     const select = (...links: NetworkInterface[]): unknown[] => {
       const all = received(links)?.interfaces ?? [];
-      const { fit, interfaces } = selectInterfaces(all, "192.168.20.1", "all");
-      return [fit, ...interfaces.map(({ name }) => name)];
+      const { match, interfaces } = selectInterfaces(all, "192.168.20.1", "all");
+      return [match, ...interfaces.map(({ name }) => name)];
     };
     expect(select(link(1, ["10.0.0.5/24"]), docker)).toEqual(["routed", "eth1", "eth2"]);
     expect(select(docker)).toEqual(["hostOnly", "eth2"]);

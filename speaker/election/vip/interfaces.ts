@@ -20,14 +20,14 @@ import {
  * user names it. `routed`: a router must send the traffic to the node. `hostOnly`: the node has
  * only bridges without an uplink.
  */
-export type Fit = "inSubnet" | "routed" | "hostOnly" | "none";
+export type InterfaceMatch = "inSubnet" | "routed" | "hostOnly" | "none";
 
 /** The interfaces that the user names for a node. */
-export type Named = readonly string[] | "all";
+export type InterfaceNames = readonly string[] | "all";
 
-export interface Selection {
+export interface SelectedInterfaces {
   readonly interfaces: readonly PeerInterface[];
-  readonly fit: Fit;
+  readonly match: InterfaceMatch;
 }
 
 /**
@@ -74,26 +74,26 @@ function hostBitsOf({ address, prefixLength }: OwnAddress): number {
 export function selectInterfaces(
   all: readonly PeerInterface[],
   address: string,
-  named: Named,
-): Selection {
+  named: InterfaceNames,
+): SelectedInterfaces {
   const capable = isIpv6(address) ? all.filter(({ hasIpv6 }) => hasIpv6) : all;
   if (named !== "all") {
     const interfaces = capable.filter(({ name }) => named.includes(name));
-    return { interfaces, fit: interfaces.length > 0 ? "inSubnet" : "none" };
+    return { interfaces, match: interfaces.length > 0 ? "inSubnet" : "none" };
   }
   const primary = capable.filter(({ isSecondary }) => !isSecondary);
   const inSubnet = primary.filter((each) => isInSubnet(each, address));
-  if (inSubnet.length > 0) return { interfaces: inSubnet, fit: "inSubnet" };
-  if (primary.length === 0) return { interfaces: [], fit: "none" };
+  if (inSubnet.length > 0) return { interfaces: inSubnet, match: "inSubnet" };
+  if (primary.length === 0) return { interfaces: [], match: "none" };
   const hasUplink = primary.some(({ isHostOnly }) => isHostOnly !== true);
-  return { interfaces: primary, fit: hasUplink ? "routed" : "hostOnly" };
+  return { interfaces: primary, match: hasUplink ? "routed" : "hostOnly" };
 }
 
 /**
  * The interface among `others` that is in the same network as `own`. If one of two interfaces has
  * no address, they count as neighbors if their names are equal.
  */
-export function neighborOf(
+export function interfaceInSameNetwork(
   own: PeerInterface,
   others: readonly PeerInterface[],
 ): PeerInterface | undefined {

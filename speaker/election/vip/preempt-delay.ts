@@ -5,7 +5,7 @@
  */
 
 import type { Instant } from "../../state-machine/machine.ts";
-import { MAX_DELAYS } from "../timing.ts";
+import { MAX_PREEMPT_DELAY_FACTOR } from "../timing.ts";
 
 interface Wait {
   readonly until: Instant;
@@ -28,7 +28,8 @@ export class PreemptDelay<Subject> {
 
   /** Starts the delay after a change, or extends a delay that is already running. */
   start(subject: Subject, now: Instant): void {
-    const latest = this.#waits.get(subject)?.latest ?? now + MAX_DELAYS * this.#delayMs;
+    const latest =
+      this.#waits.get(subject)?.latest ?? now + MAX_PREEMPT_DELAY_FACTOR * this.#delayMs;
     this.#waits.set(subject, { until: Math.min(now + this.#delayMs, latest), latest });
   }
 

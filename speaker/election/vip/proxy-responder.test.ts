@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { routedInfoOf, type Situation, contextOf, VIP, macOf } from "../context-fake.ts";
+import { routedInfoOf, type ContextOptions, contextOf, VIP, macOf } from "../context-fake.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 
 const request = { address: VIP, leader: "a", named: "all", interfaceName: "eth0" } as const;
 const a = { state: "left" } as const;
 
 // On the ring, "b" follows the leader "a". This node, "c", is the last.
-test.each<[string | undefined, string, Situation]>([
+test.each<[string | undefined, string, ContextOptions]>([
   [macOf("a"), "the leader's speaker restarts", { peers: { a } }],
   [macOf("a"), "the leader is suspect", { peers: { a: { state: "suspect" } } }],
   [undefined, "the leader is alive", { peers: { a: {} } }],

@@ -7,7 +7,7 @@
  */
 import type { MacAddress } from "../../wire/mac-address.ts";
 import type { PeerInterface } from "../messages/message.ts";
-import { type Named, neighborOf, selectInterfaces } from "./interfaces.ts";
+import { type InterfaceNames, interfaceInSameNetwork, selectInterfaces } from "./interfaces.ts";
 import type { VipContext } from "./vip-view.ts";
 
 export interface Request {
@@ -15,7 +15,7 @@ export interface Request {
   /** The node whose claim holds. */
   readonly leader: string;
   /** The interfaces that the user names for the leader. */
-  readonly named: Named;
+  readonly named: InterfaceNames;
   /** The interface of this node that has received the request. */
   readonly interfaceName: string | undefined;
 }
@@ -30,16 +30,20 @@ export function proxyMacFor(
   const receiver = own.info.interfaces.find(({ name }) => name === interfaceName);
   const all = peers.infoOf(leader)?.interfaces ?? [];
   const { interfaces } = selectInterfaces(all, address, named);
-  const absent = receiver === undefined ? undefined : neighborOf(receiver, interfaces);
-  return absent !== undefined && isFirst(leader, absent, context) ? absent.mac : undefined;
+  const leadersInterface =
+    receiver === undefined ? undefined : interfaceInSameNetwork(receiver, interfaces);
+  return leadersInterface !== undefined && isFirst(leader, leadersInterface, context)
+    ? leadersInterface.mac
+    : undefined;
 }
 
-function isFirst(leader: string, absent: PeerInterface, context: VipContext): boolean {
+function isFirst(leader: string, leadersInterface: PeerInterface, context: VipContext): boolean {
   const { membership, peers } = context;
   for (const node of membership.ring.after(leader)) {
     if (node === membership.node) return true;
     const isAlive = membership.get(node)?.state === "alive";
-    if (isAlive && neighborOf(absent, peers.infoOf(node)?.interfaces ?? [])) return false;
+    if (isAlive && interfaceInSameNetwork(leadersInterface, peers.infoOf(node)?.interfaces ?? []))
+      return false;
   }
   return false;
 }

@@ -21,10 +21,10 @@ import { PreemptDelay } from "./preempt-delay.ts";
 export type Role = "leader" | "successor" | "backup";
 
 /** What a speaker knows about kube-proxy's rules on its node. */
-export type Evidence = Pick<MemberInfo, "isSynced" | "hasLostKubeProxy">;
+export type StaleRulesEvidence = Pick<MemberInfo, "isSynced" | "hasLostKubeProxy">;
 
 /** Whether the node's rules probably don't follow the cluster's endpoints any more. */
-export function hasStaleRules({ isSynced, hasLostKubeProxy }: Evidence): boolean {
+export function hasStaleRules({ isSynced, hasLostKubeProxy }: StaleRulesEvidence): boolean {
   return !isSynced || hasLostKubeProxy === true;
 }
 
@@ -38,7 +38,7 @@ export class Readiness {
   }
 
   /** Whether the node counts as Ready in the order. */
-  counts(node: string, role: Role, evidence: Evidence): boolean {
+  countsAsReady(node: string, role: Role, evidence: StaleRulesEvidence): boolean {
     const isUnsettled = this.#delay.isPending(node) && role !== "backup";
     if (isUnsettled) return role === "leader";
     return !this.isNotReady(node) || (role === "leader" && !hasStaleRules(evidence));
@@ -52,7 +52,12 @@ export class Readiness {
   }
 
   /** New evidence against a NotReady node must last as long as a change of its readiness. */
-  evidenceChanged(node: string, before: Evidence, after: Evidence, now: Instant): void {
+  evidenceChanged(
+    node: string,
+    before: StaleRulesEvidence,
+    after: StaleRulesEvidence,
+    now: Instant,
+  ): void {
     const isNew = hasStaleRules(after) && !hasStaleRules(before);
     if (isNew && this.isNotReady(node)) this.#delay.start(node, now);
   }

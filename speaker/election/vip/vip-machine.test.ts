@@ -15,15 +15,15 @@ type View = Pick<VipView, keyof VipView>;
 
 /** A healthy node that is first in rank for a VIP whose leader is gone. */
 const HEALTHY: View = {
-  rival: undefined,
+  otherLeader: undefined,
   hasQuorum: true,
   isEligible: true,
   whyIneligible: "NotEligible",
-  isCutOff: false,
+  isIsolated: false,
   isInMinority: false,
   inheritedTerm: undefined,
   isSuccessor: false,
-  isRivalPending: false,
+  isOtherLeaderPending: false,
   isReportedOwner: false,
   hasConflictAhead: false,
   isInitial: false,
@@ -35,12 +35,12 @@ const HEALTHY: View = {
   mayLoseTo: () => false,
   isBeaten: () => false,
   newTerm: () => 99,
-  termAboveOverruled: (term) => term,
+  termAbovePreempted: (term) => term,
   isCandidate: () => true,
   takeoverDelayMs: 0,
   successor: () => undefined,
 };
-const rival = { node: "b", hasQuorum: true, state: "leader", term: 10 } as const;
+const otherLeader = { node: "b", hasQuorum: true, state: "leader", term: 10 } as const;
 const host = { address: "10.0.0.81", mac: "host", interfaceIndex: 2 };
 
 const probing = { kind: "probing", sent: 1, deadline: 1_035 } as const;
@@ -83,18 +83,18 @@ function runUntilLeader(first: VipState): { probesAt: number[]; leadsAt: number 
 
 describe.each([BACKUP, probing, conflict])("in the state $kind, a node", (state) => {
   test("1. resumes its own claim with the same term, and without waiting", () => {
-    expect(evaluate(state, { inheritedTerm: 7, rival })).toEqual({
+    expect(evaluate(state, { inheritedTerm: 7, otherLeader })).toEqual({
       state: { ...leader, reason: "Resumed" },
     });
   });
 
   test("1. doesn't resume a claim that another one beats", () => {
-    const view = { inheritedTerm: 7, rival, isBeaten: () => true };
+    const view = { inheritedTerm: 7, otherLeader, isBeaten: () => true };
     expect(evaluate(state, view)).toEqual({ state: BACKUP });
   });
 
   test("2. takes a VIP that is handed over with a new term, and waits for the data plane", () => {
-    expect(evaluate(state, { rival, isSuccessor: true })).toEqual({
+    expect(evaluate(state, { otherLeader, isSuccessor: true })).toEqual({
       state: {
         ...leader,
         term: 99,
@@ -106,9 +106,9 @@ describe.each([BACKUP, probing, conflict])("in the state $kind, a node", (state)
   });
 
   test.each<[string, Partial<View>]>([
-    ["another node leads", { rival }],
+    ["another node leads", { otherLeader }],
     ["it can't take the VIP", { isEligible: false }],
-    ["it can't accept a handover", { rival, isSuccessor: true, isEligible: false }],
+    ["it can't accept a handover", { otherLeader, isSuccessor: true, isEligible: false }],
     ["it owns the address, but can't take it", { isReportedOwner: true, isEligible: false }],
     ["a better candidate is in conflict", { hasConflictAhead: true }],
   ])("3. is a backup without a deadline if %s", (_, view) => {
@@ -155,7 +155,7 @@ describe("a probing node", () => {
 
   test("8. starts again when an unknown host replies, and checks it", () => {
     expect(react(probing, { kind: "unknownHost", host })).toEqual({
-      state: { kind: "probing", sent: 0, deadline: 1_000, hosts: [host], suspectMac: "host" },
+      state: { kind: "probing", sent: 0, deadline: 1_000, hosts: [host], unicastProbeMac: "host" },
     });
   });
 
@@ -177,7 +177,7 @@ describe("a probing node", () => {
 
   test("8. keeps its deadline when a cache replies, and remembers the MAC address", () => {
     expect(react(probing, { kind: "cached", mac: macOf("a") })).toEqual({
-      state: { ...probing, suspectMac: macOf("a") },
+      state: { ...probing, unicastProbeMac: macOf("a") },
     });
   });
 
@@ -240,7 +240,7 @@ describe("a leader", () => {
   });
 
   test("11. raises its term above that of an overruled leader", () => {
-    expect(evaluate(leader, { termAboveOverruled: (term) => term + 5 })).toEqual({
+    expect(evaluate(leader, { termAbovePreempted: (term) => term + 5 })).toEqual({
       state: { ...leader, term: 12 },
     });
   });
@@ -276,10 +276,12 @@ describe("a leader", () => {
   });
 
   test("14. confirms a provisional claim when it's no longer cut off", () => {
-    const { state } = evaluate(BACKUP, { needsProbe: false, isCutOff: true });
+    const { state } = evaluate(BACKUP, { needsProbe: false, isIsolated: true });
     expect(state).toMatchObject({ kind: "leader", term: 0 });
-    expect(react(state, { kind: "rivalSeen" }, { isCutOff: true }).action).toBeUndefined();
-    expect(evaluate(state, { isCutOff: true })).toEqual({ state });
+    expect(
+      react(state, { kind: "otherAnnouncerSeen" }, { isIsolated: true }).action,
+    ).toBeUndefined();
+    expect(evaluate(state, { isIsolated: true })).toEqual({ state });
     expect(evaluate(state)).toEqual({ state: { ...leader, term: 99 }, action: "announce" });
   });
 
@@ -298,7 +300,7 @@ describe("a leader", () => {
 
   test("15. probes at most every 250 ms, however often a rival announces", () => {
     const state = { ...leader, probeAt: 3_900, probedAt: 900 };
-    const next = react(state, { kind: "rivalSeen" }, { hasQuorum: false });
+    const next = react(state, { kind: "otherAnnouncerSeen" }, { hasQuorum: false });
     expect(deadlineOf(next.state)).toBe(1_150);
   });
 
@@ -319,7 +321,7 @@ describe("a leader", () => {
   });
 
   test("15. with a quorum, probes only when it defends the VIP against a MAC address", () => {
-    const event = { kind: "rivalSeen", mac: macOf("b") } as const;
+    const event = { kind: "otherAnnouncerSeen", mac: macOf("b") } as const;
     const probed = evaluate(react(leader, event).state, {});
     expect(probed.action).toBe("probe");
     expect(deadlineOf(react(probed.state, event, {}, 1_001).state)).toBe(leader.refreshAt);
@@ -327,17 +329,19 @@ describe("a leader", () => {
 
   test("15. probes at once when a rival announces the VIP, and remembers its MAC address", () => {
     const view = { hasQuorum: false };
-    const { state } = react(leader, { kind: "rivalSeen", mac: macOf("b") }, view);
-    expect(state).toMatchObject({ probeAt: 1_000, suspectMac: macOf("b") });
-    expect(react(state, { kind: "rivalSeen" }, view).state).toMatchObject({
-      suspectMac: macOf("b"),
+    const { state } = react(leader, { kind: "otherAnnouncerSeen", mac: macOf("b") }, view);
+    expect(state).toMatchObject({ probeAt: 1_000, unicastProbeMac: macOf("b") });
+    expect(react(state, { kind: "otherAnnouncerSeen" }, view).state).toMatchObject({
+      unicastProbeMac: macOf("b"),
     });
   });
 
   test("15. leaves 250 ms between its probes, however often a rival announces", () => {
     const view = { hasQuorum: false };
     const probed = evaluate({ ...leader, probeAt: 1_000 }, view).state;
-    expect(deadlineOf(react(probed, { kind: "rivalSeen" }, view, 1_001).state)).toBe(1_250);
+    expect(deadlineOf(react(probed, { kind: "otherAnnouncerSeen" }, view, 1_001).state)).toBe(
+      1_250,
+    );
   });
 
   test("16. yields to a live leader only if it loses the tie-break", () => {
@@ -347,7 +351,7 @@ describe("a leader", () => {
   });
 
   test("17. defends the VIP at most every 3 s", () => {
-    const event = { kind: "rivalSeen" } as const;
+    const event = { kind: "otherAnnouncerSeen" } as const;
     const state = { ...leader, defendedAt: 1_000 };
     expect(react(leader, event)).toEqual({ state, action: "announce" });
     expect(react(state, event, {}, 3_999)).toEqual({ state });
@@ -364,7 +368,7 @@ describe("a releasing node", () => {
   });
 
   test("18. answers until its deadline while the successor waits for the data plane", () => {
-    const view = { isBeaten, isRivalPending: true };
+    const view = { isBeaten, isOtherLeaderPending: true };
     expect(deadlineOf(releasing)).toBe(4_000);
     expect(evaluate(releasing, view, 3_999)).toEqual({ state: releasing });
     expect(evaluate(releasing, view, 4_000)).toEqual(handedOver);

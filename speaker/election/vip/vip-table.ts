@@ -3,26 +3,26 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
 import { rank } from "../../../lib/placement/rank.ts";
-import type { Named } from "./interfaces.ts";
+import type { InterfaceNames } from "./interfaces.ts";
 
 /** A list of candidates, indexed. Most VIPs share one. */
-interface Candidates {
+interface CandidateList {
   readonly list: readonly Candidate[];
   readonly byNode: ReadonlyMap<string, Candidate>;
 }
 
 /** The candidates that have one of these speakers, in order of rank. */
-export interface Order {
+export interface RankOrder {
   readonly speakers: readonly string[];
   readonly nodes: readonly string[];
   /** The index of each in `nodes`. */
-  readonly places: ReadonlyMap<string, number>;
+  readonly ranks: ReadonlyMap<string, number>;
 }
 
 /** Most lists of candidates that are remembered for sharing. */
 const MAX_LISTS = 64;
 
-const NOBODY: Candidates = { list: [], byNode: new Map() };
+const NOBODY: CandidateList = { list: [], byNode: new Map() };
 
 /** One VIP, or several that must be on the same node, such as those of a dual-stack Service. */
 export class Vip {
@@ -39,7 +39,7 @@ export class Vip {
   /** See `AddressRow`. */
   metalLbNode: string | undefined;
   #candidates = NOBODY;
-  #order: Order | undefined;
+  #order: RankOrder | undefined;
 
   constructor(name: string) {
     this.name = name;
@@ -49,12 +49,12 @@ export class Vip {
    * Ranks the candidates among `speakers`. Each costs a hash, and a cluster can have far more
    * nodes than speakers.
    */
-  orderAmong(speakers: readonly string[]): Order {
+  orderAmong(speakers: readonly string[]): RankOrder {
     if (this.#order?.speakers !== speakers) {
       const candidates = speakers.flatMap((node) => this.candidateOf(node) ?? []);
       const nodes = rank(this.name, candidates);
-      const places = new Map(nodes.map((node, index) => [node, index]));
-      this.#order = { speakers, nodes, places };
+      const ranks = new Map(nodes.map((node, index) => [node, index]));
+      this.#order = { speakers, nodes, ranks };
     }
     return this.#order;
   }
@@ -67,7 +67,7 @@ export class Vip {
    * The interfaces that the user names for the node. A leader that is no longer a candidate uses
    * those of the first candidate.
    */
-  interfacesOf(node: string): Named {
+  interfacesOf(node: string): InterfaceNames {
     return (this.candidateOf(node) ?? this.#candidates.list[0])?.interfaces ?? "all";
   }
 
@@ -77,7 +77,7 @@ export class Vip {
   }
 
   /** Adds or replaces a row. All rows of a group have the same candidates. */
-  setRow(row: AddressRow, candidates: Candidates): void {
+  setRow(row: AddressRow, candidates: CandidateList): void {
     this.rows.set(row.address, row);
     this.metalLbNode = row.metalLbNode;
     this.#candidates = candidates;
@@ -92,9 +92,9 @@ export class VipTable {
    * The shared lists, by their JSON text. With a thousand nodes, a separate list for each row would
    * need a gigabyte.
    */
-  readonly #candidates = new Map<string, Candidates>();
+  readonly #candidates = new Map<string, CandidateList>();
   /** Rows in one message from the main thread share a list, so each list is looked up only once. */
-  readonly #received = new WeakMap<readonly Candidate[], Candidates>();
+  readonly #received = new WeakMap<readonly Candidate[], CandidateList>();
 
   all(): MapIterator<Vip> {
     return this.#byName.values();
@@ -133,7 +133,7 @@ export class VipTable {
     return vip;
   }
 
-  #indexed(list: readonly Candidate[]): Candidates {
+  #indexed(list: readonly Candidate[]): CandidateList {
     const content = JSON.stringify(list);
     const indexed = this.#candidates.get(content) ?? {
       list,

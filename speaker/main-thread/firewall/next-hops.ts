@@ -7,7 +7,7 @@
 import type { Node } from "../../../lib/kube/objects.ts";
 import { formatIpAddress, tryParseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { PeerInterface } from "../../election/messages/message.ts";
-import { hasAddress, isInSubnet, type Selection } from "../../election/vip/interfaces.ts";
+import { hasAddress, isInSubnet, type SelectedInterfaces } from "../../election/vip/interfaces.ts";
 
 /**
  * A node's addresses as canonical text, best first. The Node object lists the addresses of only one
@@ -47,11 +47,11 @@ export function nextHopsTo(
 
 /** The name of an interface that probably has clients of a VIP, but has no next hop. */
 export function withoutNextHop(
-  { interfaces, fit }: Selection,
+  { interfaces, match }: SelectedInterfaces,
   nextHops: ReadonlyMap<string, string>,
 ): string | undefined {
   const lacking = interfaces.filter(({ name, isHostOnly }) => !isHostOnly && !nextHops.has(name));
-  if (fit === "inSubnet" || nextHops.size === 0) return lacking[0]?.name;
+  if (match === "inSubnet" || nextHops.size === 0) return lacking[0]?.name;
   // The VIP is announced everywhere. An interface without an address can be the clients' VLAN.
   return lacking.find(({ addresses }) => addresses.length === 0)?.name;
 }

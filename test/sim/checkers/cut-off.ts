@@ -1,6 +1,6 @@
 /** A node that receives nothing waits for the hold time before it takes a live node's address. */
 
-import { CATCH_UP_MS, PROFILES } from "../../../speaker/election/timing.ts";
+import { LEARN_CLAIMS_MS, PROFILES } from "../../../speaker/election/timing.ts";
 import { type Instant, isWithin } from "../../../speaker/state-machine/machine.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
@@ -30,7 +30,10 @@ export class CutOff implements Checker {
       } else if (!this.#since.has(id) && world.now === world.changedAt) {
         this.#since.set(id, world.now);
         this.applied += 1;
-      } else if (world.now - (this.#since.get(id) ?? world.now) >= PROFILES.default.holdMs) {
+      } else if (
+        world.now - (this.#since.get(id) ?? world.now) >=
+        PROFILES.default.suspicionTimeoutMs
+      ) {
         this.#holdOverAt.set(id, world.now);
       }
     }
@@ -40,10 +43,10 @@ export class CutOff implements Checker {
     if (event.kind !== "leads" || !event.taken || !world.receivesNothing(event.node)) return;
     const silentMs = world.now - (this.#since.get(event.node) ?? -Infinity);
     const leader = [...world.leaders(event.address)].find((node) => node !== event.node);
-    if (silentMs >= PROFILES.default.holdMs || leader === undefined) return;
+    if (silentMs >= PROFILES.default.suspicionTimeoutMs || leader === undefined) return;
     // The node has declared the others dead, and has had no time to learn that they're alive.
     const silentSince = world.now - silentMs;
-    if (isWithin(CATCH_UP_MS, this.#holdOverAt.get(event.node), silentSince)) return;
+    if (isWithin(LEARN_CLAIMS_MS, this.#holdOverAt.get(event.node), silentSince)) return;
     if (silentMs <= UNNOTICED_MS && mayPreempt(world, event.address, event.node, leader)) return;
     world.fail(
       this.rule,

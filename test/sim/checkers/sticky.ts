@@ -42,9 +42,9 @@ export class Sticky implements Checker {
     if (event.kind === "lost") this.#lost(event, world);
     if (event.kind !== "leads" || !event.taken) return;
     // What a node takes in a blackout counts only if the leader yields to it.
-    const isCutOff =
-      world.receivesNothing(event.node) || world.nodes[event.node]?.machine?.isCutOff === true;
-    if (isCutOff && world.leaders(event.address).size > 1) return;
+    const isIsolated =
+      world.receivesNothing(event.node) || world.nodes[event.node]?.machine?.isIsolated === true;
+    if (isIsolated && world.leaders(event.address).size > 1) return;
     const before = this.#leader.get(event.address);
     this.#leader.set(event.address, event.node);
     if (before === undefined || before === event.node || !this.#holds(world)) return;

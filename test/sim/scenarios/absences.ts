@@ -36,18 +36,18 @@ function expectSteady(stage: Stage, before: ReadonlyMap<string, NodeId>, ms: num
   }
 }
 
-const HOLDS = [
-  { how: "is killed", holdMs: 4_000, end: (node: SimNode, now: Instant) => node.kill(now) },
-  { how: "hangs", holdMs: 4_000, end: (node: SimNode, now: Instant) => node.pause(now) },
+const SILENCES = [
+  { how: "is killed", timeoutMs: 4_000, end: (node: SimNode, now: Instant) => node.kill(now) },
+  { how: "hangs", timeoutMs: 4_000, end: (node: SimNode, now: Instant) => node.pause(now) },
   {
     how: "announces a restart",
-    holdMs: 20_000,
+    timeoutMs: 20_000,
     end: (node: SimNode, now: Instant) => node.stop(now, false),
   },
 ];
 
-const holds = HOLDS.map(({ how, holdMs, end }): Scenario => ({
-  name: `a speaker that ${how} and doesn't return holds its VIPs for ${holdMs / 1000} s`,
+const silences = SILENCES.map(({ how, timeoutMs, end }): Scenario => ({
+  name: `a speaker that ${how} and doesn't return keeps its VIPs for ${timeoutMs / 1000} s`,
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 3, machine });
     const before = stage.map();
@@ -55,7 +55,7 @@ const holds = HOLDS.map(({ how, holdMs, end }): Scenario => ({
     const node = stage.cluster.node(stage.aLeader());
     stage.cluster.fault("stop", how);
     end(node, begin);
-    expectSteady(stage, before, holdMs - 500);
+    expectSteady(stage, before, timeoutMs - 500);
     stage.run(700);
     for (const leader of stage.map().values()) assert.notEqual(leader, node.id);
   },
@@ -250,7 +250,7 @@ const healedIsolation = (["sends nothing", "is cut off"] as const).map((what): S
 
 export const absenceScenarios: readonly Scenario[] = [
   ...healedIsolation,
-  ...holds,
+  ...silences,
   startsWithoutApi,
   rollout,
   quickCrashes,

@@ -3,7 +3,7 @@
  * only what clients see counts.
  */
 import { strict as assert } from "node:assert";
-import { REFRESH_MS, RESTART_HOLD_MS } from "../../../speaker/election/timing.ts";
+import { REFRESH_MS, RESTART_TIMEOUT_MS } from "../../../speaker/election/timing.ts";
 import type { Cluster } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { macOf, type NodeId } from "../events.ts";
@@ -63,7 +63,7 @@ const EVENTS: Readonly<Record<string, (stage: Stage, leader: NodeId) => void>> =
   "an upgrade that is stuck": (stage, leader) => {
     stage.cluster.fault("stop", "the next speaker never starts");
     stage.cluster.node(leader).stop(stage.cluster.now, false);
-    stage.run(RESTART_HOLD_MS - 4_000);
+    stage.run(RESTART_TIMEOUT_MS - 4_000);
   },
   "a leader that receives nothing": ({ cluster }, leader) => faults.dropInbound(cluster, leader),
   "a leader that answers ARP but drops IP": ({ cluster }, leader) => {

@@ -10,7 +10,7 @@
 import type { Instant } from "../state-machine/machine.ts";
 import { MAX_DEFERRAL_MS, PAUSE_MS } from "./timing.ts";
 
-export class CatchUp {
+export class MessageBacklog {
   readonly #timeout = new Deferral();
   readonly #frames = new Deferral();
   #wasPaused = false;
@@ -25,7 +25,7 @@ export class CatchUp {
   }
 
   /** Begins a turn. `delayMs` is how much later than planned the process reads its sockets. */
-  beginTurn(delayMs: number): void {
+  beginIteration(delayMs: number): void {
     this.#wasPaused = delayMs >= PAUSE_MS || !this.mayAnswer;
   }
 
@@ -34,9 +34,12 @@ export class CatchUp {
     return this.#timeout.continues(hasReadMessages, now);
   }
 
-  /** Whether frames wait for the next turn. `turnMs` is how long this turn has taken so far. */
-  defersFrames(turnMs: number, now: Instant): boolean {
-    return this.#frames.continues((this.#wasPaused && this.isBehind) || turnMs >= PAUSE_MS, now);
+  /** Whether frames wait for the next iteration. This one has taken `iterationMs` so far. */
+  defersFrames(iterationMs: number, now: Instant): boolean {
+    return this.#frames.continues(
+      (this.#wasPaused && this.isBehind) || iterationMs >= PAUSE_MS,
+      now,
+    );
   }
 }
 

@@ -5,31 +5,36 @@
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { PeerInterface } from "../messages/message.ts";
-import { type Fit, type Named, networkOf, selectInterfaces } from "./interfaces.ts";
+import {
+  type InterfaceMatch,
+  type InterfaceNames,
+  networkOf,
+  selectInterfaces,
+} from "./interfaces.ts";
 
 /** Most combinations of networks that are remembered. */
 const MAX_COMBINATIONS = 1000;
 
-type Fits = WeakMap<AddressRow, Fit>;
+type MatchesByRow = WeakMap<AddressRow, InterfaceMatch>;
 
-export class FitCache {
-  readonly #byNetworks = new Map<string, Fits>();
-  readonly #byInterfaces = new WeakMap<readonly PeerInterface[], Fits>();
+export class InterfaceMatchCache {
+  readonly #byNetworks = new Map<string, MatchesByRow>();
+  readonly #byInterfaces = new WeakMap<readonly PeerInterface[], MatchesByRow>();
 
-  of(interfaces: readonly PeerInterface[], row: AddressRow, named: Named): Fit {
+  of(interfaces: readonly PeerInterface[], row: AddressRow, named: InterfaceNames): InterfaceMatch {
     // Named interfaces aren't cached: the names differ from node to node, and are cheap to compare.
-    if (named !== "all") return selectInterfaces(interfaces, row.address, named).fit;
-    const fits = this.prepare(interfaces);
-    const fit = fits.get(row) ?? selectInterfaces(interfaces, row.address, named).fit;
-    fits.set(row, fit);
-    return fit;
+    if (named !== "all") return selectInterfaces(interfaces, row.address, named).match;
+    const matches = this.prepare(interfaces);
+    const match = matches.get(row) ?? selectInterfaces(interfaces, row.address, named).match;
+    matches.set(row, match);
+    return match;
   }
 
   /**
    * Returns the cache for a node's interfaces. Call this method as soon as the interfaces arrive,
    * because preparing those of a thousand nodes in one step takes too long.
    */
-  prepare(interfaces: readonly PeerInterface[]): Fits {
+  prepare(interfaces: readonly PeerInterface[]): MatchesByRow {
     const known = this.#byInterfaces.get(interfaces);
     if (known !== undefined) return known;
     const networks = JSON.stringify(
@@ -37,10 +42,10 @@ export class FitCache {
         return [name, hasIpv6, isSecondary, isHostOnly, addresses.map(networkOf)];
       }),
     );
-    const fits = this.#byNetworks.get(networks) ?? new WeakMap();
+    const matches = this.#byNetworks.get(networks) ?? new WeakMap();
     if (this.#byNetworks.size >= MAX_COMBINATIONS) this.#byNetworks.clear();
-    this.#byNetworks.set(networks, fits);
-    this.#byInterfaces.set(interfaces, fits);
-    return fits;
+    this.#byNetworks.set(networks, matches);
+    this.#byInterfaces.set(interfaces, matches);
+    return matches;
   }
 }

@@ -8,7 +8,7 @@ import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { Instant } from "../../state-machine/machine.ts";
 import { PreemptDelay } from "./preempt-delay.ts";
 
-export class HeldInterfaces {
+export class DebouncedInterfaces {
   /** The losses that don't count yet, by interface index. */
   readonly #losses: PreemptDelay<number>;
   /** What the kernel has reported last. */
@@ -48,15 +48,15 @@ export class HeldInterfaces {
   /**
    * Decides which interfaces to use from now on.
    *
-   * @param isCutOff the node receives nothing. All lost interfaces then keep their former state,
+   * @param isIsolated the node receives nothing. All lost interfaces then keep their former state,
    *   because the switch may only be rebooting.
    */
-  update(isCutOff: boolean): readonly NetworkInterface[] {
-    const held = this.#inUse
+  update(isIsolated: boolean): readonly NetworkInterface[] {
+    const debounced = this.#inUse
       .filter((each) => isLost(each, this.#actual))
-      .filter(({ index }) => isCutOff || this.#losses.isPending(index));
+      .filter(({ index }) => isIsolated || this.#losses.isPending(index));
     // A map keeps the order of the interfaces, so a flap changes nothing that peers see.
-    const byIndex = new Map([...this.#actual, ...held].map((each) => [each.index, each]));
+    const byIndex = new Map([...this.#actual, ...debounced].map((each) => [each.index, each]));
     this.#inUse = [...byIndex.values()];
     return this.#inUse;
   }
