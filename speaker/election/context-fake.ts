@@ -14,7 +14,7 @@ import { describeInterfaces } from "./vip/interfaces.ts";
 import { PreemptDelay } from "./vip/preempt-delay.ts";
 import { Readiness } from "./vip/readiness.ts";
 import { SubnetChanges } from "./vip/subnet-changes.ts";
-import type { VipContext } from "./vip/vip-view.ts";
+import type { VipContext } from "./vip/vip-context.ts";
 
 /** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
 export const VIP = "10.0.0.81";

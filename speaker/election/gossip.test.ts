@@ -6,7 +6,7 @@ import type { Member } from "./membership/membership.ts";
 import { Envelopes } from "./messages/envelope.ts";
 import type { ClaimsUpdate, MemberRecord, Message } from "./messages/message.ts";
 import { PROFILES } from "./timing.ts";
-import type { VipContext } from "./vip/vip-view.ts";
+import type { VipContext } from "./vip/vip-context.ts";
 
 /** The gossip of the live node "c", which has the incarnation 101. */
 class Node {

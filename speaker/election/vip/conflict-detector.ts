@@ -8,8 +8,8 @@ import type { LeaderIdentity } from "../../layer2/probe-token.ts";
 import type { AddressReply, InUse } from "../election-protocol.ts";
 import { isRunning } from "../membership/membership.ts";
 import { hasAddress } from "./interfaces.ts";
+import type { VipContext } from "./vip-context.ts";
 import type { Vip } from "./vip-table.ts";
-import type { VipContext } from "./vip-view.ts";
 
 /** Most nodes with unknown MAC addresses that a report names. */
 const MAX_UNKNOWN_PEERS = 20;

@@ -8,7 +8,7 @@
 import type { MacAddress } from "../../wire/mac-address.ts";
 import type { PeerInterface } from "../messages/message.ts";
 import { type InterfaceNames, interfaceInSameNetwork, selectInterfaces } from "./interfaces.ts";
-import type { VipContext } from "./vip-view.ts";
+import type { VipContext } from "./vip-context.ts";
 
 export interface Request {
   readonly address: string;
