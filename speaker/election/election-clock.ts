@@ -10,40 +10,57 @@
  * any host could delay a failover with a flood. Idle time counts against the load: a speaker that
  * is slow but keeps up, as beside a busy pod, would only fail over later.
  *
- * A member's kernel answers however busy its speaker is. So a silent kernel is no effect of the
- * overload, and the clock runs at full speed until the verdict.
+ * A member's kernel answers probes however busy its speaker is. So a silent kernel is no effect of
+ * the overload, and the clock runs at full speed until that node answers or is declared down.
+ *
+ * "When a speaker is slow" in docs/contributing/leadership.md shows how this relates to the other
+ * rules for slow speakers.
  */
 
 import type { Instant } from "../state-machine/machine.ts";
 import { MAX_SLOWDOWN } from "./timing.ts";
 
-/** The share of its time that even a speaker without idle time can spend on timeouts. */
+/**
+ * The share of its time that a speaker can spend on timeouts without counting as overloaded, even
+ * if it's never idle. With a higher share, speakers that share a core keep each other overloaded.
+ * With a lower one, ordinary probing slows the failover down.
+ */
 const SUSTAINABLE_LOAD = 0.05;
-/** Each idle millisecond makes up for this much work. With more, storms take longer to end. */
+/**
+ * The milliseconds of work that each idle millisecond makes up for. With less, a speaker beside a
+ * busy pod fails over late although it keeps up. With more, an overload takes longer to end.
+ */
 const IDLE_CREDIT = 0.25;
-/** This much work above that share slows nothing down. A failover of many VIPs fits into it. */
+/**
+ * How much work above `SUSTAINABLE_LOAD` can add up before the clock slows down. It's large enough
+ * for a failover of many VIPs, which must not be delayed.
+ */
 const BURST_MS = 500;
-/** Beyond the burst, this much work adds 1 to the slowdown. */
+/** Beyond `BURST_MS`, each such amount of excess work adds 1 to the factor of the slowdown. */
 const STEP_MS = 25;
 const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
 
+/** What one iteration of the packet thread's loop has done. */
 interface Iteration {
+  /** How long the thread waited for work. */
   readonly idleMs: number;
+  /** How long the election's timeout took. */
   readonly busyMs: number;
+  /** The kernel of a member doesn't answer, and its node isn't declared down yet. */
   readonly isKernelSilent: boolean;
 }
 
-/** In all methods, `now` is the real time. */
+/** Converts the real monotonic time, `now` in all methods, to the election's time. */
 export class ElectionClock {
-  /** A leaky bucket with the work above the sustainable load. */
+  /** The work above `SUSTAINABLE_LOAD` that hasn't been made up for yet, as a leaky bucket. */
   #excessMs = 0;
   #lostMs = 0;
   #isKernelSilent = false;
-  /** Both times at the end of the last turn. */
+  /** The real time and the election's time at the end of the last iteration. */
   #realTime: Instant = 0;
   #electionTime: Instant = 0;
 
-  /** How far the present overload has set this clock back. */
+  /** By how many milliseconds the present overload has delayed this clock. 0 without overload. */
   get lostMs(): number {
     return this.#lostMs;
   }
@@ -58,10 +75,7 @@ export class ElectionClock {
     return (deadline - this.read(now)) * this.#slowdown;
   }
 
-  /**
-   * Ends a turn of the packet thread, which has waited `idleMs` for work, and in which the
-   * election's timeout has taken `busyMs`.
-   */
+  /** Records the load of one iteration of the packet thread's loop, and adjusts the speed. */
   endIteration({ idleMs, busyMs, isKernelSilent }: Iteration, now: Instant): void {
     const passedMs = now - this.#realTime;
     this.#lostMs += passedMs - passedMs / this.#slowdown;

@@ -19,11 +19,14 @@ import type { Envelopes } from "./messages/envelope.ts";
 import type { Body, ClaimsUpdate, MemberRecord, Rumor } from "./messages/message.ts";
 import type { Profile } from "./timing.ts";
 
-/** Most records in one message of a push-pull, so that reading it is a short step. */
+/** The most records in one message of a push-pull, so that reading it doesn't delay ARP replies. */
 const MAX_RECORDS = 100;
-/** Most lists that are sent in one step. The packet thread answers ARP in between. */
+/** The most nodes whose claims are sent in one step. The packet thread answers ARP in between. */
 const MAX_LISTS_PER_STEP = 16;
-/** Time between two push-pulls, per member. They are rarer in a large cluster, being longer. */
+/**
+ * What each member adds to the time between two push-pulls. A push-pull has a record for each
+ * member, so this keeps its cost per second the same in a large cluster.
+ */
 const PUSH_PULL_MS_PER_MEMBER = 2;
 
 export interface GossipOptions {
@@ -33,15 +36,16 @@ export interface GossipOptions {
   readonly envelopes: Envelopes;
   readonly profile: Profile;
   emit(output: ElectionOutput): void;
-  /** The rumor and this node disagree on whether the member is dead. */
+  /** Called when a rumor and this node disagree on whether the member is dead. */
   verify(member: Member, rumor: Rumor, now: Instant): void;
 }
 
+/** Sends this speaker's messages, and applies the records and claims in those of the others. */
 export class Gossip {
   readonly #options: GossipOptions;
   /** When each node's claims were last pulled from that node, and from another one. */
   readonly #pulledAt = { direct: new Map<string, Instant>(), relayed: new Map<string, Instant>() };
-  /** The lists that others have pulled, by requester. */
+  /** For each member that has sent a pull: the nodes whose claims it still waits for. */
   readonly #outbox = new Map<string, Set<string>>();
   #previousSpeakersClaims: ClaimsUpdate | undefined;
   #digest = 0;
@@ -62,7 +66,7 @@ export class Gossip {
     return this.#previousSpeakersClaims;
   }
 
-  /** `flush` has something to do. */
+  /** Whether changed claims or answers to pulls wait for `flush`. */
   get hasWork(): boolean {
     return this.#outbox.size > 0 || this.#options.own.hasChanges;
   }
@@ -110,7 +114,7 @@ export class Gossip {
     this.#post(membership.all(), { kind: "update", update }, records);
   }
 
-  /** Sends this node's changes, and some of the lists that others have pulled. */
+  /** Sends the changes of this node's claims, and answers some of the waiting pulls. */
   flush(): void {
     const { membership, own, peers } = this.#options;
     // Dead members get the update too: a machine that was only paused finds it when it wakes up.
@@ -156,7 +160,7 @@ export class Gossip {
     else if (!peers.apply(update)) this.#pull(from, [update.publisher], now);
   }
 
-  /** Another member wants all claims of these nodes. */
+  /** Records that a member has asked for all claims of these nodes. `flush` sends them. */
   pulled(from: Member, publishers: readonly string[]): void {
     const wanted = this.#outbox.get(from.node) ?? new Set();
     for (const node of publishers) if (this.#versionOf(node) > 0) wanted.add(node);
@@ -172,7 +176,9 @@ export class Gossip {
     this.push(member, true);
   }
 
-  /** Sends all records. */
+  /**
+   * Sends what this node knows about every member. With `wantsReply`, asks for the same in return.
+   */
   push(to: Member, wantsReply: boolean): void {
     const records = this.#allRecords();
     for (let start = 0; start < records.length; start += MAX_RECORDS) {
@@ -190,6 +196,7 @@ export class Gossip {
     }
   }
 
+  /** Whether this version of the node's claims is newer than what this speaker has. */
   #lacks(node: string, version: number): boolean {
     const { membership, own, peers } = this.#options;
     if (node === membership.node) {

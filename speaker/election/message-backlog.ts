@@ -10,31 +10,36 @@
 import type { Instant } from "../state-machine/machine.ts";
 import { MAX_DEFERRAL_MS, PAUSE_MS } from "./timing.ts";
 
+/** Decides in each iteration of the packet thread's loop what must wait for unread messages. */
 export class MessageBacklog {
   readonly #timeout = new Deferral();
   readonly #frames = new Deferral();
   #wasPaused = false;
 
-  /** The timeout is deferred, so ask `defersTimeout` again in the next turn. */
+  /** Whether the election's timeout is deferred. If so, the next iteration must start at once. */
   get isBehind(): boolean {
     return this.#timeout.isActive;
   }
 
+  /** Whether the speaker may answer ARP and NDP now. */
   get mayAnswer(): boolean {
     return !this.#frames.isActive;
   }
 
-  /** Begins a turn. `delayMs` is how much later than planned the process reads its sockets. */
+  /** Begins an iteration, which reads the sockets `delayMs` later than it was planned to. */
   beginIteration(delayMs: number): void {
     this.#wasPaused = delayMs >= PAUSE_MS || !this.mayAnswer;
   }
 
-  /** Whether a timeout that is due waits for the next turn. */
+  /** Whether a timeout that is due must wait, because more messages may follow those just read. */
   defersTimeout(hasReadMessages: boolean, now: Instant): boolean {
     return this.#timeout.continues(hasReadMessages, now);
   }
 
-  /** Whether frames wait for the next iteration. This one has taken `iterationMs` so far. */
+  /**
+   * Whether ARP and NDP frames must wait, because the process was paused before or during this
+   * iteration. The iteration has taken `iterationMs` so far.
+   */
   defersFrames(iterationMs: number, now: Instant): boolean {
     return this.#frames.continues(
       (this.#wasPaused && this.isBehind) || iterationMs >= PAUSE_MS,

@@ -1,20 +1,32 @@
-/** All times of the election, in milliseconds. docs/contributing/leadership.md explains them. */
+/**
+ * The times of the election, in milliseconds. docs/contributing/leadership.md shows them at work.
+ * Unless a comment names a measurement, a time was chosen by reasoning, and the comment says what
+ * goes wrong on either side. test/sim/rules.ts names the scenario that fails without it.
+ */
 
-/** The failure detector's timing. The flag `--profile` selects one. */
+/**
+ * The timing of the failure detector. The flag `--profile` selects one of `PROFILES`. Shorter times
+ * give a faster failover, but mistake shorter pauses and packet losses for a failure.
+ */
 export interface Profile {
   readonly name: "fast" | "default" | "calm";
   /** Time between two probes of a member that answers. */
   readonly probeIntervalMs: number;
-  /** Time after which a probe has failed. A later acknowledgement still counts. */
+  /** Time after which a probe counts as failed, and is retried. A later answer still counts. */
   readonly ackTimeoutMs: number;
   /** Time between two probes of a member that doesn't answer. */
   readonly retryIntervalMs: number;
-  /** The longest outage of a node or a link that causes no failover. */
+  /** The longest outage of a node or of its link that causes no failover. */
   readonly outageMs: number;
-  /** How long a silent speaker keeps its VIPs if its kernel answers, or if all hosts are silent. */
+  /**
+   * SWIM's suspicion timeout: how long a silent speaker keeps its VIPs while its node's kernel
+   * still answers. It leaves time for a crashed speaker to restart. A node that receives no frames
+   * at all also waits this long before it declares any member dead.
+   */
   readonly suspicionTimeoutMs: number;
 }
 
+/** The failure detector's timing for each value of the flag `--profile`. */
 export const PROFILES: Readonly<Record<Profile["name"], Profile>> = {
   /** For physical machines on a quiet network. Detects a dead node within 0.29 s. */
   fast: {
@@ -50,22 +62,48 @@ export function detectionTimeMs({ probeIntervalMs, ackTimeoutMs, outageMs }: Pro
   return probeIntervalMs + ackTimeoutMs + outageMs + ackTimeoutMs;
 }
 
-/** How long a speaker that announced its restart keeps its VIPs while its kernel answers. */
+/**
+ * How long a speaker that has announced its restart keeps its VIPs while its kernel answers. If
+ * this is shorter than the replacement of a pod, each upgrade moves VIPs and cuts connections. If
+ * it's longer, a node whose speaker never returns keeps its VIPs for longer.
+ */
 export const RESTART_TIMEOUT_MS = 20_000;
 /**
- * Time in which a speaker learns the claims of the others: after its start, and after it regained
- * the quorum or the network.
+ * How long a speaker listens for the claims of the others before it relies on its own view: after
+ * its start, after it has regained a majority, and after an isolation. With less time, it takes
+ * VIPs that have a leader. More time delays the first announcement after a start.
  */
 export const LEARN_CLAIMS_MS = 1_000;
-/** If a turn of the packet thread is this much too late, the process was paused. */
+/**
+ * If an iteration of the packet thread's loop starts this much too late, the process counts as
+ * having been paused, and reads its messages before it answers ARP again. With a lower value,
+ * ordinary scheduling delays would delay ARP replies. It must stay below the shortest `outageMs`,
+ * after which another node may have taken the VIPs.
+ */
 export const PAUSE_MS = 100;
-/** The longest time for which a speaker that is behind only reads the messages of its peers. */
+/**
+ * The longest time for which a speaker only reads the waiting messages of its peers, without acting
+ * on its timers. Without a limit, a speaker that always has too little CPU time would never take a
+ * VIP. With too low a limit, a speaker acts on claims that are outdated.
+ */
 export const MAX_DEFERRAL_MS = 500;
-/** On an overloaded speaker, all other times are up to this many times longer. */
+/**
+ * The highest factor by which an overloaded speaker stretches all other times of the election. See
+ * `election-clock.ts`. Without a slowdown, the retries of overloaded speakers keep each other
+ * overloaded. Without a limit, such a speaker might never act.
+ */
 export const MAX_SLOWDOWN = 10;
-/** How long a backup waits for each candidate that ranks before it. VRRP's skew time. */
+/**
+ * VRRP's skew time: how long a backup waits for each better candidate to take a VIP that has no
+ * leader. If it's shorter than the time by which two speakers can differ in noticing a failure,
+ * both take the VIP. If it's longer, the outage grows whenever the first candidate fails too.
+ */
 export const SKEW_MS = 1_500;
-/** Time between two ARP probes, and from the last one to the announcement (RFC 5227 §2.1.1). */
+/**
+ * Time between two ARP probes, and from the last one to the announcement. RFC 5227 §2.1.1 waits for
+ * seconds, which would prolong each failover that needs probes. A host in the same network replies
+ * within a few milliseconds.
+ */
 export const ARP_PROBE_INTERVAL_MS = 35;
 /** Replaces `ARP_PROBE_INTERVAL_MS` after a host has replied, because that host may be slow. */
 export const SLOW_PROBE_INTERVAL_MS = 250;
@@ -75,27 +113,48 @@ export const SLOW_PROBE_INTERVAL_MS = 250;
  */
 export const REASSIGN_MS = 4_000;
 /**
- * Time until a node probes again for a rival that it can't exchange messages with. Also the
- * shortest time between two defenses of a VIP (RFC 5227 §2.4).
+ * Time until a node sends the next ARP probe for another leader that it can't exchange messages
+ * with. It's also the shortest time between two defenses of a VIP (RFC 5227 §2.4), so that two
+ * hosts with one address don't flood the network. A longer time prolongs a split brain.
  */
 export const RECHECK_MS = 3_000;
-/** The longest wait for a node's data plane. In a handover, the old leader answers meanwhile. */
+/**
+ * The longest time that a handover takes. The successor waits this long for kube-proxy to forward
+ * the VIP's traffic, while the old leader still answers. With less time, clients reach a node that
+ * drops their packets. With more, a successor that never responds blocks the handover for longer.
+ */
 export const HANDOVER_MS = 3_000;
-/** Time between two gratuitous ARPs for a VIP that doesn't move. */
+/**
+ * Time between two gratuitous ARPs for a VIP that doesn't move. It limits how long a wrong entry
+ * stays in a client's ARP cache, at the cost of one broadcast per VIP.
+ */
 export const REFRESH_MS = 60_000;
 /**
- * For this time, a VIP's first leader yields to the first node in rank, which may have started
- * later.
+ * For this time, the first leader of a VIP hands it to the first node in rank, whose speaker may
+ * have started later. With less time, the first speaker of an installation keeps all VIPs. With
+ * more, the move cuts the connections of a Service that is already in use.
  */
 export const NEW_VIP_MS = 60_000;
-/** How long a Node's readiness must stay the same before the change moves VIPs. */
+/**
+ * How long a Node's readiness must stay the same before the change moves VIPs. After an outage of
+ * the control plane, the Nodes become Ready several seconds apart, and with a shorter delay, the
+ * first one would get all VIPs. A longer delay leaves VIPs on a broken node for longer.
+ */
 export const READINESS_DELAY_MS = 15_000;
-/** How long the subnets of all nodes must stay the same before a change of them moves VIPs. */
+/**
+ * How long the subnets of all nodes must stay the same before a change of them moves VIPs. With a
+ * shorter delay, VIPs move while a DHCP lease is renewed, or while an administrator configures the
+ * nodes one by one. A longer delay leaves VIPs on a node outside their subnet for longer.
+ */
 export const SUBNET_DELAY_MS = 15_000;
 /**
  * How long a node must have a link to a new subnet before it takes VIPs from a leader for that
- * reason. The ports of a switch come up one by one.
+ * reason. The ports of a switch come up one by one, and with a shorter delay, the node on the first
+ * port would get all VIPs. A longer delay leaves VIPs on a node outside their subnet for longer.
  */
 export const LINK_DELAY_MS = 3_000;
-/** While a node or an interface keeps changing, its preempt delay grows up to this multiple. */
+/**
+ * While a node or an interface keeps changing, its preempt delay grows up to this multiple. Without
+ * a limit, a Node that flaps would prevent a necessary move forever.
+ */
 export const MAX_PREEMPT_DELAY_FACTOR = 4;

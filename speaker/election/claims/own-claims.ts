@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Claim, type ClaimsUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
+/** The VIPs that this node claims, and what it publishes about itself. */
 export class OwnClaims {
   readonly #node: string;
   readonly #claims = new Map<string, Claim>();
@@ -15,7 +16,7 @@ export class OwnClaims {
     macs: [],
   };
   #hasNewInfo = false;
-  /** 0 until `publishFrom`. */
+  /** The version that was published last. It's 0 until the speaker first calls `publishFrom`. */
   #version = 0;
 
   constructor(node: string) {
@@ -30,7 +31,7 @@ export class OwnClaims {
     return this.#version;
   }
 
-  /** There are changes for `nextUpdate` to publish. */
+  /** Whether there are changes that `nextUpdate` hasn't published yet. */
   get hasChanges(): boolean {
     return this.#version > 0 && (this.#hasNewInfo || this.#changed.size > 0);
   }
@@ -53,7 +54,7 @@ export class OwnClaims {
     if (this.#claims.delete(address)) this.#changed.add(address);
   }
 
-  /** Returns true if something changed. */
+  /** Changes what this node publishes about itself. Returns true if any value is different now. */
   setInfo(change: Partial<MemberInfo>): boolean {
     const info = { ...this.#info, ...change };
     if (isDeepStrictEqual(this.#info, info)) return false;
@@ -62,7 +63,10 @@ export class OwnClaims {
     return true;
   }
 
-  /** Jumps to `version`. Returns all claims, because no member has a base for a partial update. */
+  /**
+   * Continues the numbering at `version`. Returns an update with all claims, because no member has
+   * the version before it.
+   */
   publishFrom(version: number): ClaimsUpdate {
     this.#version = version;
     this.#changed.clear();
@@ -70,13 +74,17 @@ export class OwnClaims {
     return this.fullUpdate();
   }
 
+  /** An update with all claims of the present version, for a member that lacks earlier ones. */
   fullUpdate(): ClaimsUpdate {
     const claims = [...this.#claims.values()].slice(0, MAX_CLAIMS);
     const version = this.#version;
     return { publisher: this.#node, base: 0, version, info: this.#info, claims, removed: [] };
   }
 
-  /** The next version. Changes above the limit of a message stay for the next call. */
+  /**
+   * Starts the next version, and returns the changes since the last one. Changes that don't fit
+   * into one message stay for the next call.
+   */
   nextUpdate(): ClaimsUpdate {
     const changed = [...this.#changed].slice(0, MAX_CLAIMS);
     for (const address of changed) this.#changed.delete(address);

@@ -1,19 +1,20 @@
 /**
- * Copies of the claims that the other nodes have published, indexed by address. A copy stays while
- * its node has no speaker, and is emptied when the member is dead.
+ * Copies of the claims that the other nodes have published, indexed by address. A node's claims
+ * stay while its speaker restarts, and are dropped when the member is dead.
  */
 
 import { isDeepStrictEqual } from "node:util";
 import { dropOldest } from "../../../lib/drop-oldest.ts";
 import { type Claim, type ClaimsUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
-/** Most MAC addresses that are remembered. The oldest is forgotten first. */
+/** The most MAC addresses of other nodes that are remembered. The oldest is forgotten first. */
 const MAX_KNOWN_MACS = 50_000;
 
+/** The callbacks by which `PeerClaims` reports what has changed. */
 export interface PeerClaimsEvents {
   /** A claim on the address has changed. `claim` is undefined if it's gone. */
   claimChanged(address: string, claim: Claim | undefined): void;
-  /** `wasDead`: the member was dead after it had published `before`. */
+  /** A node has published new info about itself. `wasDead`: it was dead since `before`. */
   infoChanged(
     node: string,
     info: MemberInfo,
@@ -32,19 +33,22 @@ interface Copy {
   areClaimsDropped: boolean;
 }
 
+/** The VIPs that the other nodes claim, and what they publish about themselves. */
 export class PeerClaims {
   readonly #events: PeerClaimsEvents;
   readonly #copies = new Map<string, Copy>();
-  /** By address, and then by node. */
+  /** All claims, by address and then by node. */
   readonly #index = new Map<string, Map<string, Claim>>();
-  /** Includes former members, because a switch may still answer in their name. */
+  /** The node of each MAC address. Former members stay, because a switch may answer for them. */
   readonly #nodeOfMac = new Map<string, string>();
 
   constructor(events: PeerClaimsEvents) {
     this.#events = events;
   }
 
-  /** Undefined if the node has never published anything. */
+  /**
+   * What the node has last published about itself. Undefined if it has never published anything.
+   */
   infoOf(node: string): MemberInfo | undefined {
     return this.#copies.get(node)?.info;
   }

@@ -23,8 +23,8 @@ export function beats(a: NodeClaim, b: NodeClaim): boolean {
 }
 
 /**
- * Whether this leader yields to a rival that it knows only from ARP or NDP. The leader with a
- * quorum stays, then the one that reaches the API server, and then the one with the lower MAC
+ * Whether this leader yields to another leader that it knows only from ARP or NDP. The leader with
+ * a quorum stays, then the one that reaches the API server, and then the one with the lower MAC
  * address. Both can have a quorum if one of them hasn't heard of a new node.
  */
 export function yieldsTo(own: LeaderIdentity, other: LeaderIdentity): boolean {

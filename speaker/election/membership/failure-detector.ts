@@ -4,17 +4,25 @@
  *
  * Only an acknowledgement of a new sequence number proves life. So a member that sends but doesn't
  * receive is dead, and a replayed datagram proves nothing. When a probe fails, the detector retries
- * in rounds: directly, through another member, and at the kernel. The member is
+ * it. Each retry goes to the speaker directly, to the speaker through another member, and to the
+ * kernel. The member is
  *
- * - suspect after one round;
- * - dead when its speaker has been silent for `holdMs`, or for RESTART_TIMEOUT_MS if it has left;
- * - dead, and its node down, while its kernel has missed the rounds of the profile's `outageMs`,
+ * - suspect when the first retry has failed;
+ * - dead when its speaker has been silent for `suspicionTimeoutMs`, or for `RESTART_TIMEOUT_MS` if
+ *   it has announced a restart;
+ * - dead, and its node down, while its kernel has missed all retries of the last `outageMs`,
  *   whatever the member's state was before.
  *
- * For the kernel, the detector counts rounds and not time, in the spirit of Lifeguard's local
- * health (Dadgar, Phillips, and Currey, 2018): a stall of this process counts as a few rounds at
- * most, so no stall leads to a verdict by itself. A node that receives nothing may be the one that
- * has failed, so it delays its verdicts by `holdMs`.
+ * For example, with the default profile, a node loses power just before a probe at 0 ms. The
+ * retries follow at 20, 120, and so on up to 920 ms. The member is suspect at 120 ms, and its node
+ * is down at 940 ms. If only its speaker had hung, the kernel would answer each retry, and the
+ * member would be dead at 3,700 ms, which is 4 s after its last answer.
+ *
+ * For the kernel, the detector counts missed retries and not time, in the spirit of Lifeguard's
+ * local health (Dadgar, Phillips, and Currey, 2018). A stall of this process counts as a few
+ * retries at most, so a stall alone never makes a node look down. A node that receives nothing at
+ * all may be the one that has failed, so it waits for `suspicionTimeoutMs` before it declares a
+ * member dead.
  */
 
 import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
@@ -23,18 +31,28 @@ import { LEARN_CLAIMS_MS, type Profile, RESTART_TIMEOUT_MS } from "../timing.ts"
 import { isRunning, type Member, type Membership } from "./membership.ts";
 import { MAX_ALL_PAIRS } from "./observers.ts";
 
-/** Most dead members that are probed in one interval. The others follow in turn. */
+/** The most dead members that are probed in one interval. The next intervals probe the others. */
 const MAX_DEAD_PROBES = 32;
 /**
- * With this number of open probes, none is opened for a rumor or for a dead member. Nothing is
- * lost, because gossip repeats the rumor, and dead members are probed in turn.
+ * With this number of unanswered probes, no further one is started for a rumor or for a dead
+ * member. That bounds the work when many nodes fail at once. Nothing is lost, because gossip
+ * repeats the rumor, and dead members are probed again later.
  */
 const MAX_PROBES = 64;
-/** A node that has received nothing for this number of probe intervals is cut off. */
+/**
+ * A node that has received no frame for this number of probe intervals is isolated. Something
+ * arrives in every interval, so it must be more than 1. It must also be well below the time after
+ * which a node is down, or else an isolated node would declare all others down first.
+ */
 const ISOLATION_INTERVALS = 1.5;
-/** A late round counts for all that were due since the last one, up to this number. */
+/**
+ * The most retries for which one late retry counts. A speaker with too little CPU time skips
+ * retries, and would otherwise notice a failure several times later. The limit is less than half of
+ * the retries that make a node down, so one long stall of this process can't do that.
+ */
 const MAX_LATE_RETRY_WEIGHT = 4;
 
+/** What the failure detector needs, and the callbacks by which it sends its probes. */
 export interface FailureDetectorOptions {
   readonly membership: Membership;
   readonly profile: Profile;
@@ -46,37 +64,42 @@ export interface FailureDetectorOptions {
   down(member: Member, silentForMs: number): void;
 }
 
-/** A probe without an acknowledgement. */
+/** A probe of a member that hasn't been acknowledged yet. */
 interface Probe {
+  /** When the probe was first sent. */
   readonly beganAt: Instant;
-  /** When the silence began to count. */
+  /** From when the member's silence counts. It moves forward if the probe starts over. */
   sentAt: Instant;
-  /** The time of the last round, and of the next one. */
+  /** The time of the last retry, and of the next one. */
   retriedAt: Instant;
   nextAt: Instant;
-  /** At least one round was sent. */
+  /** At least one retry has been sent. */
   isRetried: boolean;
-  /** Number of rounds without an answer of the kernel. */
+  /** The number of retries in a row that the member's kernel hasn't answered. */
   missedKernelProbes: number;
-  /** The rounds have already started over once, because this node was cut off. */
+  /** The probe has already started over once, after an isolation of this node. */
   hasRestarted: boolean;
 }
 
+/** Probes the other speakers, and declares them suspect or dead in `Membership`. */
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
   readonly #probes = new Map<string, Probe>();
   /** The highest acknowledged sequence number of each member. */
   readonly #acknowledged = new Map<string, number>();
   #observed: ReadonlySet<string> = new Set();
-  /** Random, so that an acknowledgement for another speaker or process can't be replayed here. */
+  /**
+   * The start of the sequence numbers. It's random, so that an acknowledgement for another speaker
+   * or process can't be replayed here.
+   */
   readonly #firstSequence: number;
   #sequence: number;
   #nextDeadIndex = 0;
   #nextInterval: Instant = LONG_AGO;
   #receivedAt: Instant | undefined;
   /**
-   * The end of the last silence that was long enough for this node to declare members dead, or for
-   * them to declare this node dead.
+   * The end of this node's last isolation that was long enough for it to declare members dead, or
+   * for them to declare this node dead.
    */
   #reconnectedAt: Instant | undefined;
   /** Since when this node has a usable interface. Undefined without one. */
@@ -94,19 +117,19 @@ export class FailureDetector {
   }
 
   /**
-   * This node receives nothing, or has only just begun to receive again, and may still consider
-   * live members dead.
+   * Whether this node receives no frames, or has only just begun to receive them again, and may
+   * still consider live members dead.
    */
   isIsolated(now: Instant): boolean {
     return !this.isReceiving(now) || isWithin(LEARN_CLAIMS_MS, this.#reconnectedAt, now);
   }
 
-  /** A member's kernel has missed a whole round. A busy speaker can't be the cause of that. */
+  /** Whether a member's kernel has left a retry unanswered. A busy speaker can't cause that. */
   get isKernelSilent(): boolean {
     return this.#probes.values().some(({ missedKernelProbes }) => missedKernelProbes > 1);
   }
 
-  /** Something has arrived a moment ago, or this node is the only one. */
+  /** Whether a frame has arrived within `ISOLATION_INTERVALS`. Always true for a single node. */
   isReceiving(now: Instant): boolean {
     const { membership, profile } = this.#options;
     if (membership.size === 0) return true;
@@ -130,7 +153,10 @@ export class FailureDetector {
     this.#linkSince = hasLink ? (this.#linkSince ?? now) : undefined;
   }
 
-  /** Something arrived from another host. Returns true if that ends a silence of `outageMs`. */
+  /**
+   * Records that a frame has arrived from another host. Returns true if that ends an isolation of
+   * at least `outageMs`, in which another node may have taken this node's VIPs.
+   */
   received(now: Instant): boolean {
     if (!this.isReceiving(now)) {
       for (const probe of this.#probes.values()) this.#restart(probe, now);
@@ -141,7 +167,7 @@ export class FailureDetector {
     return this.#reconnectedAt === now;
   }
 
-  /** This process didn't run for `lagMs`. It couldn't receive, so that time isn't silence. */
+  /** Records that this process didn't run for `lagMs`. That time doesn't count as an isolation. */
   stalled(lagMs: number): void {
     if (this.#receivedAt !== undefined) this.#receivedAt += lagMs;
   }
@@ -151,8 +177,9 @@ export class FailureDetector {
     const last = this.#acknowledged.get(member.node) ?? this.#firstSequence;
     if (sequence <= last || sequence > this.#sequence) return;
     this.#acknowledged.set(member.node, sequence);
-    // For these members, an acknowledgement proves only that the kernel is alive. A starting
-    // speaker must still begin to serve within its hold time, and a dead one must refute its death.
+    // For a member that has left or is dead, an acknowledgement proves only that the kernel is
+    // alive. A starting speaker must still begin to serve within `RESTART_TIMEOUT_MS`, and a dead
+    // one must refute its death.
     if (member.state === "left" || member.state === "dead") {
       this.kernelAnswered(member.address);
       return;
@@ -161,6 +188,7 @@ export class FailureDetector {
     if (member.state === "suspect") this.#options.membership.declare(member, "alive");
   }
 
+  /** Records that the kernel at this address has answered, so its node isn't down. */
   kernelAnswered(address: string): void {
     const { membership, profile } = this.#options;
     for (const member of membership.all().filter((each) => each.address === address)) {
@@ -170,7 +198,8 @@ export class FailureDetector {
       if (probe === undefined) continue;
       probe.missedKernelProbes = 0;
       if (member.state === "alive") continue;
-      // The speaker is slow or restarts. Fast rounds wouldn't change when its hold ends.
+      // The speaker is slow or restarts, so retry only once per probe interval. Faster retries
+      // would add to its work, and wouldn't change when it times out.
       const timeoutAt = probe.sentAt + this.#remainingTimeoutMs(member);
       const slowAt = Math.min(probe.retriedAt + profile.probeIntervalMs, timeoutAt);
       probe.nextAt = Math.max(probe.nextAt, slowAt);
@@ -187,7 +216,10 @@ export class FailureDetector {
     this.#acknowledged.delete(node);
   }
 
-  /** A rumor and this node disagree on whether `member` is dead. This node's own probes decide. */
+  /**
+   * Probes a member about which a rumor and this node disagree on whether it's dead. Only this
+   * node's own probes decide, so an isolated node can't make the others declare a member dead.
+   */
   verify(member: Member, { isDown }: Rumor, now: Instant): void {
     if (member.state === "dead") {
       // The probe tells the member that it counts as dead here. If it's alive, it refutes that.
@@ -207,9 +239,9 @@ export class FailureDetector {
   }
 
   /**
-   * A member has probed this node. In a cluster where all nodes observe each other, a probe
-   * interval that is half over ends now, so that all speakers soon probe at the same moment. An
-   * idle speaker then wakes up once per interval instead of once per datagram, and waking up is
+   * Records that a member has probed this node. In a cluster where all nodes observe each other, a
+   * probe interval that is half over ends now, so that all speakers soon probe at the same moment.
+   * An idle speaker then wakes up once per interval instead of once per datagram, and waking up is
    * most of its CPU time.
    */
   probed(now: Instant): void {
@@ -225,7 +257,7 @@ export class FailureDetector {
     return next;
   }
 
-  /** Does what is due. Returns true if a new probe interval has begun. */
+  /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
     for (const [node, probe] of this.#probes) {
       const member = this.#options.membership.get(node);
@@ -253,8 +285,8 @@ export class FailureDetector {
   }
 
   /**
-   * Probes dead members in turn. One that receives a probe refutes its death, which is how a
-   * partition heals.
+   * Probes some of the dead members, and continues with the next ones in the next interval. One
+   * that receives a probe refutes its death, which is how a partition heals.
    */
   #probeDead(dead: readonly Member[], now: Instant): void {
     const count = Math.min(dead.length, MAX_DEAD_PROBES);
@@ -313,16 +345,16 @@ export class FailureDetector {
     const relays = [...this.#observed]
       .flatMap((node) => membership.get(node) ?? [])
       .filter((member) => member.state === "alive" && member.node !== target.node);
-    // SWIM asks several relays once. Here each round asks one, because late acknowledgements of
+    // SWIM asks several relays once. Here each retry asks one, because late acknowledgements of
     // busy speakers would otherwise multiply their work.
     const relay = relays[Math.floor(random.next() * relays.length)];
     if (relay !== undefined) pingReq(relay, target, this.#sequence);
   }
 
   /**
-   * This node was cut off and receives again, so the missed rounds prove nothing. The first time,
-   * the probe starts over. After that, it gets only one more round, or else a network with one
-   * frame per second would prevent every verdict.
+   * Starts a probe over after an isolation of this node, during which the missed retries proved
+   * nothing. The second time, the probe gets only one more retry, or else a network that lets one
+   * frame per second through would prevent every failover.
    */
   #restart(probe: Probe, now: Instant): void {
     if (!probe.hasRestarted) {
@@ -335,6 +367,7 @@ export class FailureDetector {
     probe.nextAt = now;
   }
 
+  /** Whether the member's speaker or kernel has been silent for long enough to declare it dead. */
   #isExhausted(member: Member, probe: Probe, now: Instant): boolean {
     const hasTimedOut = now >= probe.sentAt + this.#remainingTimeoutMs(member);
     const isSpeakerGone = hasTimedOut && probe.isRetried;
@@ -342,13 +375,16 @@ export class FailureDetector {
     return (isSpeakerGone && member.state !== "dead") || isKernelGone;
   }
 
-  /** Rounds that a kernel must miss. The last one is sent after `outageMs` has passed. */
+  /** The retries that a kernel must miss for its node to be down. They span `outageMs`. */
   get #maxMissedKernelProbes(): number {
     const { outageMs, retryIntervalMs } = this.#options.profile;
     return Math.ceil(outageMs / retryIntervalMs) + 1;
   }
 
-  /** The hold time that is left at the first failed probe, one interval after the last answer. */
+  /**
+   * How long after the first failed probe a silent speaker is dead. The timeout counts from the
+   * last answer, which was one probe interval earlier.
+   */
   #remainingTimeoutMs({ state }: Member): number {
     const { suspicionTimeoutMs, probeIntervalMs } = this.#options.profile;
     return (state === "left" ? RESTART_TIMEOUT_MS : suspicionTimeoutMs) - probeIntervalMs;

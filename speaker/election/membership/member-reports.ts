@@ -11,6 +11,7 @@ import { isRunning, type Member, type Membership } from "./membership.ts";
  */
 export const UNREACHABLE_AFTER_MS = { member: 5_000, absent: 90_000 } as const;
 
+/** Turns changes of the membership into outputs for the user, and reports each problem once. */
 export class MemberReports {
   readonly #membership: Membership;
   readonly #emit: (output: MemberOutput) => void;
@@ -37,7 +38,7 @@ export class MemberReports {
     }
   }
 
-  /** The failure detector is about to declare the member's node down. */
+  /** Reports that the failure detector is about to declare the member's node down. */
   down({ node, incarnation }: Member, silentForMs: number, isObserved: boolean): void {
     const wasHeard = incarnation > 0 || this.#withKernelAnswer.has(node);
     const report = { kind: "nodeDown", node, silentForMs, isObserved } as const;
@@ -55,7 +56,7 @@ export class MemberReports {
     }
   }
 
-  /** A datagram from this address wasn't encrypted with this speaker's key. */
+  /** Reports that a dead member at this address encrypts with a key that this speaker lacks. */
   otherKey(address: string): void {
     for (const { node, state, address: own } of this.#membership.all()) {
       if (state !== "dead" || own !== address || this.#withOtherKey.has(node)) continue;
@@ -65,7 +66,7 @@ export class MemberReports {
     }
   }
 
-  /** A message from this address has the right key, but an unknown format. Reported only once. */
+  /** Reports once that the member at this address has the right key, but an unknown format. */
   unreadable(address: string): void {
     for (const { node, address: own } of this.#membership.all()) {
       if (own !== address || this.#unreadable.has(node)) continue;

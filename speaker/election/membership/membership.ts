@@ -3,10 +3,10 @@
  * state of each other speaker, and how a rumor changes it.
  *
  * - `alive`: the member acknowledges probes.
- * - `suspect`: a direct and an indirect probe have failed. The member still holds its VIPs.
+ * - `suspect`: a direct and an indirect probe have failed. The member keeps its VIPs.
  * - `left`: the member has announced that it doesn't serve, because it has stopped or is still
- *   starting. It still holds its VIPs.
- * - `dead`: the failure detector has given up on the member, or has never seen it. It holds no VIP.
+ *   starting. It keeps its VIPs.
+ * - `dead`: the failure detector has given up on the member, or has never seen it. It has no VIPs.
  *
  * Only a member itself increases its incarnation, which refutes all that was said about it before
  * (SWIM §4.2). Only this node's own failure detector makes a member suspect or dead.
@@ -16,12 +16,16 @@ import type { ListedPeer } from "../election-protocol.ts";
 import { MAX_PEERS, type MemberState, type Rumor } from "../messages/message.ts";
 import { ObserverRing } from "./observers.ts";
 
+/** The speaker of another node, as this speaker sees it. */
 export interface Member {
   readonly node: string;
-  /** From the API server. Messages never go to the source of a datagram, which can be forged. */
+  /**
+   * The IP address of the member's pod, from the API server. Messages go here, and never to the
+   * source of a datagram, which can be forged.
+   */
   readonly address: string;
   readonly state: MemberState;
-  /** 0 if the member was never seen. */
+  /** SWIM's incarnation number, which only the member increases. 0 if it was never seen. */
   readonly incarnation: number;
   /** The member is dead, and its node's kernel doesn't answer either. */
   readonly isDown: boolean;
@@ -29,7 +33,7 @@ export interface Member {
 
 type Entry = { -readonly [Field in keyof Member]: Member[Field] } & { isListed: boolean };
 
-/** What the caller must do after `merge`. */
+/** What the caller must do after `Membership.merge` has applied a rumor. */
 export type MergeResult =
   /** Nothing. */
   | "done"
@@ -45,6 +49,7 @@ export interface MembershipEvents {
   forgotten(node: string): void;
 }
 
+/** The member list of this speaker: all other speakers, with their states. */
 export class Membership {
   readonly node: string;
   readonly #events: MembershipEvents;
@@ -61,7 +66,7 @@ export class Membership {
     this.#events = events;
   }
 
-  /** The API server's list of speakers has arrived. */
+  /** Whether the API server's list of speaker pods has arrived. */
   get isListed(): boolean {
     return this.#isListed;
   }
@@ -114,7 +119,7 @@ export class Membership {
     for (const member of this.#members.values()) this.#forgetIfGone(member);
   }
 
-  /** This speaker begins to serve, or stops. */
+  /** Sets this speaker's own state, with a new incarnation, when it begins to serve or stops. */
   announce(state: "alive" | "left"): void {
     this.#state = state;
     this.#incarnation += 1;
@@ -144,6 +149,7 @@ export class Membership {
     this.#forgetIfGone(member);
   }
 
+  /** Answers a rumor that this speaker is suspect or dead by increasing its incarnation. */
   #refute({ incarnation, state }: Rumor): MergeResult {
     // A higher incarnation comes from an earlier process on this node, whose clock was ahead.
     const isNewer = incarnation > this.#incarnation;
@@ -180,7 +186,7 @@ export class Membership {
   }
 }
 
-/** The member is alive or suspect, so it can be elected. */
+/** Whether the member is alive or suspect, so that it can be elected. */
 export function isRunning(member: Member | undefined): boolean {
   return member?.state === "alive" || member?.state === "suspect";
 }

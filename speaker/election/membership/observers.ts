@@ -8,11 +8,18 @@
 import { hash } from "node:crypto";
 import { compareText } from "../../../lib/compare-text.ts";
 
-/** Up to this number of nodes, all observe all. */
+/**
+ * Up to this number of nodes, every speaker probes every other one, and so notices each failure
+ * itself. The traffic grows with the square of the number, so larger clusters use `OBSERVERS`.
+ */
 export const MAX_ALL_PAIRS = 16;
-/** Observers of a node in a larger cluster. */
+/**
+ * The number of speakers that probe each node in a cluster above `MAX_ALL_PAIRS`. With fewer, a
+ * failure of several nodes more often takes all observers of one. More cost more idle CPU time.
+ */
 export const OBSERVERS = 8;
 
+/** All nodes on a hash ring, which decides which speakers probe which nodes. */
 export class ObserverRing {
   readonly #nodes: readonly string[];
 

@@ -4,11 +4,11 @@ import type { Member, Membership } from "./membership.ts";
 
 /**
  * Whether this node reaches more than half of the speakers now, itself included. Speakers that have
- * left don't count. Dead ones do, or else a node that is cut off would soon be a majority of one.
+ * left don't count. Dead ones do, or else an isolated node would soon be a majority of one.
  *
- * In a large cluster, a node learns of most failures from other nodes, so while it's cut off, most
+ * In a large cluster, a node learns of most failures from other nodes, so while it's isolated, most
  * members still seem alive. Therefore, it also needs a majority among the running speakers that it
- * observes itself.
+ * probes itself, which are in `observed`.
  */
 export function reachesMajority(membership: Membership, observed: ReadonlySet<string>): boolean {
   if (!membership.isListed) return false;

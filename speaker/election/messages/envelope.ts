@@ -21,8 +21,8 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const HEADER_BYTES = 8;
 /**
- * Bytes of a part. With all headers, the packet has less than the 1,280 bytes that every IPv6 link
- * carries.
+ * The most bytes of a message in one datagram. With all headers, the packet has less than the 1,280
+ * bytes that every IPv6 link carries.
  */
 export const MAX_PART_BYTES = 1150;
 /**
@@ -31,9 +31,10 @@ export const MAX_PART_BYTES = 1150;
  */
 const MAX_PARTS = 256;
 const MAX_MESSAGE_BYTES = 1 << 21;
-/** Most senders with an incomplete message. Beyond this number, the oldest message is dropped. */
+/** The most senders with an incomplete message. Beyond that, the oldest message is dropped. */
 export const MAX_INCOMPLETE = 32;
 
+/** Why a datagram couldn't be turned into a message. */
 export type EnvelopeDropReason = "notEncrypted" | "otherKey" | "malformed" | "unknownMessage";
 
 interface Incomplete {
@@ -42,6 +43,7 @@ interface Incomplete {
   missing: number;
 }
 
+/** Compresses, splits, and encrypts messages, and reverses that for received datagrams. */
 export class Envelopes {
   readonly #keys: readonly KeyObject[];
   readonly #random: Random;
@@ -53,7 +55,7 @@ export class Envelopes {
     this.#random = random;
   }
 
-  /** The datagrams of a message. */
+  /** Turns a message into one or more datagrams. */
   pack(message: Message): Uint8Array[] {
     const text = Buffer.from(encodeMessage(message));
     // A zero byte marks compressed data. JSON begins with a brace.
@@ -71,7 +73,10 @@ export class Envelopes {
     });
   }
 
-  /** The message that this datagram completes, "part" if parts are missing, or a reason to drop. */
+  /**
+   * Reads a datagram. Returns the message that it completes, "part" if other parts are still
+   * missing, or the reason to drop it.
+   */
   open(from: string, datagram: Uint8Array): Message | "part" | EnvelopeDropReason {
     const [magic, isSealed] = datagram;
     if (magic !== MAGIC || isSealed === undefined || isSealed > 1) return "malformed";
@@ -106,7 +111,7 @@ export class Envelopes {
     ]);
   }
 
-  /** Decrypts the datagram with each key in turn. Undefined if no key fits. */
+  /** Tries to decrypt the datagram with each key. Undefined if none is the right one. */
   #unseal(datagram: Uint8Array): Uint8Array | undefined {
     if (datagram.length < 2 + NONCE_BYTES + TAG_BYTES) return undefined;
     const nonce = datagram.subarray(2, 2 + NONCE_BYTES);
@@ -127,7 +132,7 @@ export class Envelopes {
   }
 
   /**
-   * The whole message. Undefined while parts are missing.
+   * Adds a part to its message, and returns the whole message. Undefined while parts are missing.
    *
    * @throws DecodeError
    */

@@ -18,6 +18,7 @@ interface Answered extends Answer {
   successor: string | undefined;
 }
 
+/** The addresses that this node answers ARP and NDP for, and on which interfaces. */
 export class Announcements {
   /** The usable interfaces of this node. */
   interfaces: readonly NetworkInterface[] = [];
@@ -25,7 +26,7 @@ export class Announcements {
   readonly #own: OwnClaims;
   readonly #emit: (output: VipOutput) => void;
   readonly #answered = new Map<string, Answered>();
-  /** The addresses that were reported as blocked, and the interfaces that each wants. */
+  /** The addresses that were reported to lack a usable interface, with the interfaces wanted. */
   readonly #blocked = new Map<string, string>();
 
   constructor(node: string, own: OwnClaims, emit: (output: VipOutput) => void) {
@@ -46,9 +47,10 @@ export class Announcements {
   }
 
   /**
-   * The interfaces on which this node probes for an address, and believes what other hosts say
-   * about it. A bridge without an uplink, such as that of a pod network, announces the VIPs outside
-   * all subnets too. It counts only if the user names it, or if the VIP is in its own subnet.
+   * The interfaces on which this node sends ARP probes for an address, and believes what other
+   * hosts say about it. These are the interfaces that announce it, with one exception. A bridge
+   * without an uplink, such as that of a pod network, counts only if the user names it, or if the
+   * VIP is in the bridge's own subnet.
    */
   conflictDetectionInterfaces(vip: Vip, address: string): NetworkInterface[] {
     const interfaces = this.interfacesFor(vip, address);
@@ -57,6 +59,8 @@ export class Announcements {
   }
 
   /**
+   * Makes this node's answers and claims match the state of the VIP.
+   *
    * @param isBlocked no node has an interface for the VIP, and this node must report the problem
    * @param previous the other node that led the VIP before this state
    */
@@ -80,7 +84,7 @@ export class Announcements {
     }
   }
 
-  /** The node forwards the traffic to this address now. */
+  /** Records that kube-proxy now forwards the address's traffic, and announces the address. */
   forwarding(address: string): void {
     const answered = this.#answered.get(address);
     if (answered?.isPending !== true) return;
@@ -95,7 +99,7 @@ export class Announcements {
     this.#emit(kind === "announce" ? { kind, address, except } : { kind, address });
   }
 
-  /** The address has left the table. */
+  /** Stops answering for an address that is no longer a VIP, and drops its claim. */
   remove(address: string): void {
     this.#end(address, "Removed");
     this.#own.remove(address);

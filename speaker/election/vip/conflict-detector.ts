@@ -11,11 +11,13 @@ import { hasAddress } from "./interfaces.ts";
 import type { VipContext } from "./vip-context.ts";
 import type { Vip } from "./vip-table.ts";
 
-/** Most nodes with unknown MAC addresses that a report names. */
+/** The most nodes with unknown MAC addresses that the report of a conflict names. */
 const MAX_UNKNOWN_PEERS = 20;
 
+/** Who has replied to an ARP probe: the kind of host, and its node if it's one. */
 export type ReplySender = Pick<InUse, "by" | "node" | "isUnconfirmed">;
 
+/** Identifies the senders of replies to this node's ARP probes. */
 export class ConflictDetector {
   readonly #context: VipContext;
 
@@ -53,7 +55,7 @@ export class ConflictDetector {
     return { by: "host", node, isUnconfirmed: true };
   }
 
-  /** Some of the members whose MAC addresses aren't known. */
+  /** Some members whose MAC addresses aren't known. An unknown host may be one of them. */
   unknownPeers(): string[] {
     const { membership, peers } = this.#context;
     const nodes = membership.all().map(({ node }) => node);

@@ -1,13 +1,14 @@
 /**
- * This node's interfaces as the election sees them. An interface that loses its link, or IPv6 as a
- * whole, is held in its former state for a while, so that a flap moves no VIP. All other changes
- * are published at once.
+ * Debounces this node's interfaces for the election. An interface that loses its link, or its last
+ * IPv6 address, counts with its former state for a while, so that a flap moves no VIP. All other
+ * changes are published at once.
  */
 
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { Instant } from "../../state-machine/machine.ts";
 import { PreemptDelay } from "./preempt-delay.ts";
 
+/** This node's interfaces, without the losses that are too recent to count. */
 export class DebouncedInterfaces {
   /** The losses that don't count yet, by interface index. */
   readonly #losses: PreemptDelay<number>;
@@ -40,7 +41,7 @@ export class DebouncedInterfaces {
     return this.#losses.nextTimeout();
   }
 
-  /** Lets the losses count that have lasted long enough. Returns true if there were any. */
+  /** Stops hiding the losses that have lasted for `outageMs`. Returns true if there were any. */
   expire(now: Instant): boolean {
     return this.#losses.expire(now);
   }

@@ -1,6 +1,6 @@
 /**
- * Remembers how well a node's interfaces fit a VIP. A speaker needs this fit for each pair of a
- * node and a VIP, but most nodes are in the same networks, so they can share the results.
+ * Remembers how well a node's interfaces match a VIP. A speaker needs this for each pair of a node
+ * and a VIP, but most nodes are in the same networks, so they can share the results.
  */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
@@ -12,11 +12,12 @@ import {
   selectInterfaces,
 } from "./interfaces.ts";
 
-/** Most combinations of networks that are remembered. */
+/** The most different sets of networks that are remembered. Beyond that, the cache starts over. */
 const MAX_COMBINATIONS = 1000;
 
 type MatchesByRow = WeakMap<AddressRow, InterfaceMatch>;
 
+/** Caches the `InterfaceMatch` of each VIP for each set of networks that a node can be in. */
 export class InterfaceMatchCache {
   readonly #byNetworks = new Map<string, MatchesByRow>();
   readonly #byInterfaces = new WeakMap<readonly PeerInterface[], MatchesByRow>();

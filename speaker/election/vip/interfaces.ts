@@ -16,15 +16,19 @@ import {
 } from "../messages/message.ts";
 
 /**
- * How well a node's interfaces suit a VIP. `inSubnet`: an interface is in the VIP's subnet, or the
- * user names it. `routed`: a router must send the traffic to the node. `hostOnly`: the node has
- * only bridges without an uplink.
+ * How well a node's interfaces reach the network of a VIP, from best to worst.
+ *
+ * - `inSubnet`: an interface is in the VIP's subnet, or the user names it.
+ * - `routed`: a router must send the traffic to the node.
+ * - `hostOnly`: the node has only bridges without an uplink.
+ * - `none`: no interface can announce the VIP.
  */
 export type InterfaceMatch = "inSubnet" | "routed" | "hostOnly" | "none";
 
-/** The interfaces that the user names for a node. */
+/** The interfaces that a node's L2Advertisements name, or "all" if they name none. */
 export type InterfaceNames = readonly string[] | "all";
 
+/** The interfaces of a node that announce a VIP, and how well they match it. */
 export interface SelectedInterfaces {
   readonly interfaces: readonly PeerInterface[];
   readonly match: InterfaceMatch;
@@ -70,7 +74,7 @@ function hostBitsOf({ address, prefixLength }: OwnAddress): number {
   return (isIpv6(address) ? 128 : 32) - prefixLength;
 }
 
-/** The interfaces that announce the address, and how well they fit it. */
+/** Selects the interfaces of a node that announce the address, and says how well they match it. */
 export function selectInterfaces(
   all: readonly PeerInterface[],
   address: string,
@@ -91,7 +95,7 @@ export function selectInterfaces(
 
 /**
  * The interface among `others` that is in the same network as `own`. If one of two interfaces has
- * no address, they count as neighbors if their names are equal.
+ * no address, they count as being in the same network if their names are equal.
  */
 export function interfaceInSameNetwork(
   own: PeerInterface,
@@ -121,12 +125,13 @@ export function hasOtherNetwork(a: readonly PeerInterface[], b: readonly PeerInt
   return !networksOf(a).isSubsetOf(networksOf(b));
 }
 
-/** Text that is the same for all addresses of a subnet. */
+/** A key for the address's subnet. It's the same text for all addresses of that subnet. */
 export function networkOf({ address, prefixLength }: OwnAddress): string {
   const { own, mask } = subnetOf(parseIpAddress(address), prefixLength);
   return `${own.family} ${own.value & mask} ${mask}`;
 }
 
+/** Whether the address is in one of the interface's subnets. */
 export function isInSubnet(
   { addresses = [] }: Pick<NetworkInterface, "addresses">,
   address: string,

@@ -13,6 +13,7 @@ interface Wait {
   readonly latest: Instant;
 }
 
+/** One running delay for each subject that has changed recently. */
 export class PreemptDelay<Subject> {
   readonly #delayMs: number;
   readonly #waits = new Map<Subject, Wait>();

@@ -10,9 +10,10 @@ import type { PeerInterface } from "../messages/message.ts";
 import { type InterfaceNames, interfaceInSameNetwork, selectInterfaces } from "./interfaces.ts";
 import type { VipContext } from "./vip-context.ts";
 
+/** An ARP request or neighbor solicitation for a VIP that another node leads. */
 export interface Request {
   readonly address: string;
-  /** The node whose claim holds. */
+  /** The node that leads the VIP. */
   readonly leader: string;
   /** The interfaces that the user names for the leader. */
   readonly named: InterfaceNames;
@@ -37,6 +38,7 @@ export function proxyMacFor(
     : undefined;
 }
 
+/** Whether this node is the first live speaker on the ring that is in the leader's network. */
 function isFirst(leader: string, leadersInterface: PeerInterface, context: VipContext): boolean {
   const { membership, peers } = context;
   for (const node of membership.ring.after(leader)) {

@@ -1,7 +1,8 @@
 /**
- * The condition Ready of the Nodes. A NotReady node may still forward traffic, and a move would cut
- * its connections. So it gets no VIP while others can, but loses its own only with evidence that
- * kube-proxy's rules go stale there, and only to a node without such evidence.
+ * Decides how the condition Ready of the Nodes counts in the election. A NotReady node may still
+ * forward traffic, and a move would cut its connections. So it gets no new VIP while others can.
+ * But it loses its own only with evidence that its kube-proxy rules are stale, and only to a node
+ * without such evidence.
  *
  * After a recent change, a Node counts as Ready if it leads the VIP, and as NotReady if it would
  * take the VIP from a leader. So the change moves no VIP yet. Otherwise, a Node that flaps would
@@ -15,29 +16,33 @@ import { READINESS_DELAY_MS } from "../timing.ts";
 import { PreemptDelay } from "./preempt-delay.ts";
 
 /**
- * The role in which a node is compared. `successor`: the node would take the VIP from a leader.
- * `backup`: the VIP has no leader.
+ * The role in which a node is compared with others for a VIP. `leader`: the node has the VIP.
+ * `successor`: it would take the VIP from a leader. `backup`: the VIP has no leader.
  */
 export type Role = "leader" | "successor" | "backup";
 
-/** What a speaker knows about kube-proxy's rules on its node. */
+/** The two signs from which a speaker concludes that kube-proxy's rules on its node are stale. */
 export type StaleRulesEvidence = Pick<MemberInfo, "isSynced" | "hasLostKubeProxy">;
 
-/** Whether the node's rules probably don't follow the cluster's endpoints any more. */
+/**
+ * Whether kube-proxy's rules on the node probably don't follow the cluster's endpoints any more,
+ * because the node has lost the API server or its kube-proxy.
+ */
 export function hasStaleRules({ isSynced, hasLostKubeProxy }: StaleRulesEvidence): boolean {
   return !isSynced || hasLostKubeProxy === true;
 }
 
+/** Tracks which Nodes are NotReady, and which of them have changed recently. */
 export class Readiness {
   #notReady: ReadonlySet<string> = new Set();
   readonly #delay = new PreemptDelay<string>(READINESS_DELAY_MS);
 
-  /** What the Node reports now. */
+  /** Whether the Node is NotReady now, however recently it became so. */
   isNotReady(node: string): boolean {
     return this.#notReady.has(node);
   }
 
-  /** Whether the node counts as Ready in the order. */
+  /** Whether the node counts as Ready when its priority for a VIP is computed. */
   countsAsReady(node: string, role: Role, evidence: StaleRulesEvidence): boolean {
     const isUnsettled = this.#delay.isPending(node) && role !== "backup";
     if (isUnsettled) return role === "leader";
@@ -51,7 +56,10 @@ export class Readiness {
     this.#notReady = notReady;
   }
 
-  /** New evidence against a NotReady node must last as long as a change of its readiness. */
+  /**
+   * Starts the delay when a NotReady node first shows signs of stale rules, so that a short loss of
+   * the API server moves no VIP.
+   */
   evidenceChanged(
     node: string,
     before: StaleRulesEvidence,
@@ -62,7 +70,10 @@ export class Readiness {
     if (isNew && this.isNotReady(node)) this.#delay.start(node, now);
   }
 
-  /** This node reaches the API server again. The others may need some more seconds for that. */
+  /**
+   * Starts the delay for all NotReady Nodes when this node reaches the API server again. After an
+   * outage of the control plane, the other nodes may need some more seconds for that.
+   */
   resynced(now: Instant): void {
     for (const node of this.#notReady) this.#delay.start(node, now);
   }

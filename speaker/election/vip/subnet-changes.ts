@@ -1,8 +1,8 @@
 /**
  * The recent changes of the nodes' subnets. An interface that loses or gains an address usually
  * still carries the VIPs' traffic: a DHCP lease returns, or an administrator configures the nodes
- * one by one. So until the subnets of all nodes have settled, a node displaces a leader only if it
- * would also do so with the former addresses of both.
+ * one by one. So until the subnets of all nodes have settled, a node takes a VIP from a leader only
+ * if it would also do so with the former addresses of both.
  */
 
 import type { OwnAddress } from "../../layer2/network-interface.ts";
@@ -12,7 +12,7 @@ import { SUBNET_DELAY_MS } from "../timing.ts";
 import { linksOf, networkOf } from "./interfaces.ts";
 import { PreemptDelay } from "./preempt-delay.ts";
 
-/** The changes of one node that don't count yet. */
+/** The changes of one node's subnets that are too recent to move a VIP. */
 export interface SubnetChange {
   /** By the name of each changed interface: its addresses before the first change. */
   readonly addresses: ReadonlyMap<string, readonly OwnAddress[]>;
@@ -22,11 +22,12 @@ export interface SubnetChange {
   readonly hasLostLink: boolean;
 }
 
+/** Remembers the former subnets of each node until those of all nodes have settled. */
 export class SubnetChanges {
   readonly #delay = new PreemptDelay<string>(SUBNET_DELAY_MS);
   readonly #changes = new Map<string, SubnetChange>();
 
-  /** Undefined if the node's present subnets count. */
+  /** The node's recent changes. Undefined if it has none, so that its present subnets count. */
   of(node: string): SubnetChange | undefined {
     return this.#changes.get(node);
   }
@@ -68,7 +69,9 @@ export class SubnetChanges {
     this.#delay.cancel(node);
   }
 
-  /** Lets the changes count whose wait is over. Returns true if there were any. */
+  /**
+   * Forgets the former subnets of the nodes whose delay is over. Returns true if there were any.
+   */
   expire(now: Instant): boolean {
     if (!this.#delay.expire(now)) return false;
     for (const node of this.#changes.keys()) {

@@ -1,25 +1,29 @@
-/** The rows of the table, by the groups of addresses that move together. */
+/**
+ * The election's copy of the address table. A row has one address and the nodes that may lead it.
+ * The rows of addresses that must move together form one `Vip`.
+ */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
 import { rank } from "../../../lib/placement/rank.ts";
 import type { InterfaceNames } from "./interfaces.ts";
 
-/** A list of candidates, indexed. Most VIPs share one. */
+/** The nodes that may lead a VIP, with an index by name. Most VIPs share one such list. */
 interface CandidateList {
   readonly list: readonly Candidate[];
   readonly byNode: ReadonlyMap<string, Candidate>;
 }
 
-/** The candidates that have one of these speakers, in order of rank. */
+/** The candidates of a VIP that have a speaker, sorted by MetalLB's hash. */
 export interface RankOrder {
+  /** The nodes with a speaker for which this order was computed. */
   readonly speakers: readonly string[];
   readonly nodes: readonly string[];
-  /** The index of each in `nodes`. */
+  /** The index of each node in `nodes`. */
   readonly ranks: ReadonlyMap<string, number>;
 }
 
-/** Most lists of candidates that are remembered for sharing. */
+/** The most lists of candidates that are remembered, so that VIPs can share them. */
 const MAX_LISTS = 64;
 
 const NOBODY: CandidateList = { list: [], byNode: new Map() };
@@ -36,7 +40,7 @@ export class Vip {
    * may return with them, so a new term must be higher.
    */
   lastTerm = 0;
-  /** See `AddressRow`. */
+  /** During a migration: the node on which MetalLB announces the VIP, according to its status. */
   metalLbNode: string | undefined;
   #candidates = NOBODY;
   #order: RankOrder | undefined;
@@ -71,7 +75,7 @@ export class Vip {
     return (this.candidateOf(node) ?? this.#candidates.list[0])?.interfaces ?? "all";
   }
 
-  /** Frees the memory of an order that isn't needed soon. Most VIPs stay on their node. */
+  /** Frees the memory of the cached order. Most VIPs stay on their node, and rarely need it. */
   forgetOrder(): void {
     this.#order = undefined;
   }
@@ -85,6 +89,7 @@ export class Vip {
   }
 }
 
+/** All VIPs, by the name of their group and by each of their addresses. */
 export class VipTable {
   readonly #byName = new Map<string, Vip>();
   readonly #byAddress = new Map<string, Vip>();
