@@ -109,13 +109,13 @@ export function membershipOf(
 }
 
 /** Each published list has the version 1. The wall clock stands at 1,000 ms. */
-export function contextOf(situation: ContextOptions = {}): VipContext {
-  const { node = "c", failback = "sticky", isIsolated = () => false } = situation;
-  const members = Object.entries(situation.peers ?? {});
+export function contextOf(given: ContextOptions = {}): VipContext {
+  const { node = "c", failback = "sticky", isIsolated = () => false } = given;
+  const members = Object.entries(given.peers ?? {});
   const states = members.map(([name, { state = "alive" }]) => [name, state] as const);
   const own = new OwnClaims(node);
-  own.setInfo({ ...infoOf(node), ...situation.info });
-  for (const claim of situation.claims ?? []) own.set(claim);
+  own.setInfo({ ...infoOf(node), ...given.info });
+  for (const claim of given.claims ?? []) own.set(claim);
   const peers = new PeerClaims({
     claimChanged: () => {},
     quorumChanged: () => {},
@@ -127,7 +127,7 @@ export function contextOf(situation: ContextOptions = {}): VipContext {
     peers.apply({ publisher, base: 0, version: 1, info, claims, removed: [] });
   }
   const readiness = new Readiness();
-  readiness.set(situation.notReady ?? [], 0);
+  readiness.set(given.notReady ?? [], 0);
   readiness.expire(Infinity);
   return {
     membership: membershipOf(node, Object.fromEntries(states)),
@@ -139,7 +139,7 @@ export function contextOf(situation: ContextOptions = {}): VipContext {
     readiness,
     newLinks: new PreemptDelay(LINK_DELAY_MS),
     subnetChanges: new SubnetChanges(),
-    metalLbNodes: new Set(situation.metalLbNodes),
+    metalLbNodes: new Set(given.metalLbNodes),
     isIsolated,
     wallMs: () => 1_000,
   };

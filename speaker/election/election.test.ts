@@ -135,7 +135,7 @@ describe("a failure", () => {
     expect(cluster.runUntil(8_000).moves()).toEqual(["7105 b leads LeaderDead"]);
   });
 
-  test("of all other hosts delays the takeover by the hold time", () => {
+  test("of all other hosts delays the takeover by the suspicion timeout", () => {
     const cluster = FakeCluster.settled("ab").powerOff("a");
     cluster.hasGateway = false;
     expect(cluster.runUntil(9_000).moves()).toEqual(["7425 b leads LeaderDead"]);
@@ -196,7 +196,7 @@ describe("a stall of the process", () => {
     expect(hasQuorum(cluster.runUntil(5_201), "a")).toBe(true);
   });
 
-  test("beyond the hold loses the VIP, and accuses nobody", () => {
+  test("beyond the suspicion timeout loses the VIP, and suspects nobody", () => {
     const cluster = stalledUntil(8_000).runUntil(10_000);
     expect(cluster.moves()).toEqual(["7105 b leads LeaderDead", "8000 a lost BetterClaim"]);
     expect(cluster.outputs("member").filter(({ on }) => on === "a")).toEqual([]);

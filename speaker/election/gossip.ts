@@ -176,9 +176,7 @@ export class Gossip {
     this.push(member, true);
   }
 
-  /**
-   * Sends what this node knows about every member. With `wantsReply`, asks for the same in return.
-   */
+  /** Sends what this node knows about every member. `wantsReply` asks for the same back. */
   push(to: Member, wantsReply: boolean): void {
     const records = this.#allRecords();
     for (let start = 0; start < records.length; start += MAX_RECORDS) {

@@ -46,9 +46,7 @@ export class PeerClaims {
     this.#events = events;
   }
 
-  /**
-   * What the node has last published about itself. Undefined if it has never published anything.
-   */
+  /** What the node has last published about itself. Undefined if it never has. */
   infoOf(node: string): MemberInfo | undefined {
     return this.#copies.get(node)?.info;
   }

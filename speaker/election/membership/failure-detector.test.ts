@@ -17,7 +17,7 @@ class Network {
   readonly silentSpeakers = new Set<string>();
   readonly silentKernels = new Set<string>();
   readonly sent: Sent[] = [];
-  readonly verdicts: { at: number; node: string; isDown: boolean }[] = [];
+  readonly deaths: { at: number; node: string; isDown: boolean }[] = [];
   silentForMs: number | undefined;
   readonly membership: Membership;
   readonly detector: FailureDetector;
@@ -34,11 +34,11 @@ class Network {
     this.random = random;
     this.membership = membershipOf("self", members, {
       changed: ({ node, state, isDown }) => {
-        if (state === "dead") this.verdicts.push({ at: this.now, node, isDown });
+        if (state === "dead") this.deaths.push({ at: this.now, node, isDown });
       },
       forgotten: () => {},
     });
-    this.verdicts.length = 0;
+    this.deaths.length = 0;
     const record = (kind: Sent["kind"], { node }: Member, sequence = 0): void => {
       this.sent.push({ at: this.now, kind, to: node, sequence });
     };
@@ -109,24 +109,24 @@ function many(count: number, state: Condition): Record<string, Condition> {
 }
 
 describe.each([
-  { name: "fast", intervalMs: 100, rounds: [20, 50, 80], downAt: 190, deadAt: 3_900 },
-  { name: "default", intervalMs: 300, rounds: [20, 120, 220], downAt: 940, deadAt: 3_700 },
-  { name: "calm", intervalMs: 1_000, rounds: [100, 600, 1_100], downAt: 6_200, deadAt: 9_100 },
-] as const)("with the profile $name", ({ name, intervalMs, rounds, downAt, deadAt }) => {
+  { name: "fast", intervalMs: 100, retries: [20, 50, 80], downAt: 190, deadAt: 3_900 },
+  { name: "default", intervalMs: 300, retries: [20, 120, 220], downAt: 940, deadAt: 3_700 },
+  { name: "calm", intervalMs: 1_000, retries: [100, 600, 1_100], downAt: 6_200, deadAt: 9_100 },
+] as const)("with the profile $name", ({ name, intervalMs, retries, downAt, deadAt }) => {
   test(`a member that answers gets one probe every ${intervalMs} ms`, () => {
     const network = new Network({ a: "alive" }, name).runUntil(2 * intervalMs);
     expect(network.sent.map(({ at }) => at)).toEqual([0, intervalMs, 2 * intervalMs]);
   });
 
-  test(`a silent member gets retries at ${rounds.join(", ")} ms, also at its kernel`, () => {
-    const network = new Network({ a: "alive" }, name).powerOff("a").runUntil(rounds[2]);
-    expect(network.timesOf("ping", "a")).toEqual([0, ...rounds]);
-    expect(network.timesOf("kernel", "a")).toEqual(rounds);
+  test(`a silent member gets retries at ${retries.join(", ")} ms, also at its kernel`, () => {
+    const network = new Network({ a: "alive" }, name).powerOff("a").runUntil(retries[2]);
+    expect(network.timesOf("ping", "a")).toEqual([0, ...retries]);
+    expect(network.timesOf("kernel", "a")).toEqual(retries);
   });
 
   test(`a node without power is down ${downAt} ms after the first failed probe`, () => {
     const network = new Network({ a: "alive" }, name).powerOff("a").runUntil(10_000);
-    expect(network.verdicts).toEqual([{ at: downAt, node: "a", isDown: true }]);
+    expect(network.deaths).toEqual([{ at: downAt, node: "a", isDown: true }]);
     expect(network.silentForMs).toBe(downAt);
     expect(network.member("a")).toMatchObject({ state: "dead", isDown: true });
     expect(detectionTimeMs(PROFILES[name])).toBe(intervalMs + downAt);
@@ -134,22 +134,22 @@ describe.each([
 
   test(`a silent speaker whose kernel answers is dead after ${deadAt} ms`, () => {
     const network = new Network({ a: "alive" }, name).crash("a").runUntil(10_000);
-    expect(network.verdicts).toMatchObject([{ at: deadAt, isDown: false }]);
+    expect(network.deaths).toMatchObject([{ at: deadAt, isDown: false }]);
     expect(network.member("a")).toMatchObject({ state: "dead", isDown: false });
   });
 });
 
 describe("a silent member", () => {
-  test("is suspect after one round, and alive after its next acknowledgement", () => {
+  test("is suspect after one retry, and alive after its next acknowledgement", () => {
     const network = new Network({ a: "alive" }).powerOff("a");
     expect(network.runUntil(119).member("a").state).toBe("alive");
     expect(network.runUntil(120).member("a").state).toBe("suspect");
     network.runUntil(919).silentSpeakers.clear();
     expect(network.runUntil(5_000).member("a").state).toBe("alive");
-    expect(network.verdicts).toEqual([]);
+    expect(network.deaths).toEqual([]);
   });
 
-  test("is probed through another live member in each round, chosen at random", () => {
+  test("is probed through another live member in each retry, chosen at random", () => {
     const alive = many(6, "alive");
     const network = new Network({ a: "alive", b: "dead", ...alive }).crash("a");
     const first = network.runUntil(20).receiversOf("pingReq", 20);
@@ -167,14 +167,14 @@ describe("a silent member", () => {
 
   test("is down within the detection time if its node fails after its speaker", () => {
     const network = new Network({ a: "alive" }).crash("a").runUntil(420).powerOff("a");
-    const [verdict] = network.runUntil(3_000).verdicts;
-    expect(verdict?.isDown).toBe(true);
-    expect(verdict?.at).toBeLessThanOrEqual(420 + detectionTimeMs(PROFILES.default));
+    const [death] = network.runUntil(3_000).deaths;
+    expect(death?.isDown).toBe(true);
+    expect(death?.at).toBeLessThanOrEqual(420 + detectionTimeMs(PROFILES.default));
   });
 
   test("is down although another member's kernel answers", () => {
     const network = new Network({ a: "alive", b: "alive" }).runUntil(299).powerOff("a").crash("b");
-    expect(network.runUntil(2_000).verdicts).toEqual([{ at: 1_240, node: "a", isDown: true }]);
+    expect(network.runUntil(2_000).deaths).toEqual([{ at: 1_240, node: "a", isDown: true }]);
   });
 
   test.each([
@@ -184,7 +184,7 @@ describe("a silent member", () => {
   ])("gains nothing from a sequence number %s", (_, sequence) => {
     const network = new Network({ a: "alive" }).runUntil(299).powerOff("a").runUntil(500);
     network.detector.acknowledged(network.member("a"), sequence);
-    expect(network.runUntil(2_000).verdicts).toMatchObject([{ at: 1_240 }]);
+    expect(network.runUntil(2_000).deaths).toMatchObject([{ at: 1_240 }]);
   });
 
   test("gains nothing from a sequence number of another speaker", () => {
@@ -194,7 +194,7 @@ describe("a silent member", () => {
     expect(network.member("a").state).toBe("suspect");
   });
 
-  test("gets a new sequence number in each round, which a message can carry", () => {
+  test("gets a new sequence number in each retry, which a message can carry", () => {
     const network = new Network({ a: "alive" }, "default", 0.999).powerOff("a").runUntil(220);
     const pings = network.sent.filter(({ kind }) => kind === "ping");
     const sequences = pings.map(({ sequence = 0 }) => sequence);
@@ -208,16 +208,16 @@ describe("a silent member", () => {
     expect(network.receiversOf("pingReq", 320)).toEqual([]);
   });
 
-  test("keeps its VIPs for the whole hold, and not a moment longer", () => {
+  test("keeps its VIPs for the whole suspicion timeout, and not a moment longer", () => {
     const network = new Network({ a: "alive" }).crash("a").runUntil(3_600);
     network.now = 3_700;
-    expect(network.runUntil(4_000).verdicts).toMatchObject([{ at: 3_700 }]);
+    expect(network.runUntil(4_000).deaths).toMatchObject([{ at: 3_700 }]);
   });
 
   test("gets the full outage again after each answer of its kernel", () => {
     const network = new Network({ a: "alive" }).powerOff("a").runUntil(20);
     network.detector.kernelAnswered(network.member("a").address);
-    expect(network.runUntil(2_000).verdicts).toMatchObject([{ at: 1_040, isDown: true }]);
+    expect(network.runUntil(2_000).deaths).toMatchObject([{ at: 1_040, isDown: true }]);
   });
 
   test("is alive after a late acknowledgement", () => {
@@ -229,7 +229,7 @@ describe("a silent member", () => {
   test.each(["clear", "forget"] as const)("gets its full time again after %s", (method) => {
     const network = new Network({ a: "alive" }).powerOff("a").runUntil(500);
     network.detector[method]("a");
-    expect(network.runUntil(2_000).verdicts).toMatchObject([{ at: 1_540 }]);
+    expect(network.runUntil(2_000).deaths).toMatchObject([{ at: 1_540 }]);
   });
 });
 
@@ -241,30 +241,30 @@ describe("a member that has left", () => {
     const network = new Network({ a: "left" });
     arrange(network);
     expect(network.runUntil(19_000).member("a").state).toBe("left");
-    expect(network.runUntil(21_000).verdicts).toMatchObject([{ at: 19_700, isDown: false }]);
+    expect(network.runUntil(21_000).deaths).toMatchObject([{ at: 19_700, isDown: false }]);
   });
 
   test("is down as soon as any other if its node loses power", () => {
     const network = new Network({ a: "left" }).powerOff("a").runUntil(2_000);
-    expect(network.verdicts).toMatchObject([{ at: 940, isDown: true }]);
+    expect(network.deaths).toMatchObject([{ at: 940, isDown: true }]);
   });
 });
 
-describe("a node that is cut off", () => {
-  function cutOff(): Network {
+describe("a node that is isolated", () => {
+  function isolated(): Network {
     const network = new Network({ a: "alive" }).powerOff("a").runUntil(0);
     network.isBusy = false;
     return network;
   }
 
   test("knows that after 450 ms without a frame, unless it's alone", () => {
-    const { detector } = cutOff();
+    const { detector } = isolated();
     expect([detector.isIsolated(450), detector.isIsolated(451)]).toEqual([false, true]);
     expect(new Network({}).detector.isIsolated(451)).toBe(false);
   });
 
-  test("is so for another second if the silence was long enough for verdicts", () => {
-    const { detector } = cutOff();
+  test("is so for another second if the silence was long enough to declare members dead", () => {
+    const { detector } = isolated();
     const isCutOffAt = (now: number): boolean => {
       detector.received(now);
       return detector.isIsolated(now);
@@ -279,34 +279,34 @@ describe("a node that is cut off", () => {
   });
 
   test("doesn't count its own stall as silence", () => {
-    const { detector } = cutOff();
+    const { detector } = isolated();
     detector.stalled(1_000);
     expect([detector.isIsolated(1_450), detector.isIsolated(1_451)]).toEqual([false, true]);
   });
 
-  test("waits 4 s with its verdict", () => {
-    expect(cutOff().runUntil(9_000).verdicts).toEqual([{ at: 4_020, node: "a", isDown: true }]);
+  test("waits 4 s before it declares a member dead", () => {
+    expect(isolated().runUntil(9_000).deaths).toEqual([{ at: 4_020, node: "a", isDown: true }]);
   });
 
   test("counts that time only while it has a link", () => {
-    const network = cutOff();
+    const network = isolated();
     network.detector.setLink(false, 0);
     network.runUntil(20_000).detector.setLink(true, 20_000);
-    expect(network.runUntil(30_000).verdicts).toMatchObject([{ at: 24_020 }]);
+    expect(network.runUntil(30_000).deaths).toMatchObject([{ at: 24_020 }]);
   });
 
   test("gives the others their full time when it receives again", () => {
-    const network = cutOff().runUntil(3_000);
+    const network = isolated().runUntil(3_000);
     network.isBusy = true;
     network.detector.received(3_000);
-    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 3_920, isDown: true }]);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 3_920, isDown: true }]);
   });
 
   test("gives them one more round the second time, so that rare frames suffice", () => {
-    const network = cutOff().runUntil(1_000);
+    const network = isolated().runUntil(1_000);
     network.detector.received(1_000);
     network.runUntil(3_000).detector.received(3_000);
-    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 3_020, isDown: true }]);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 3_020, isDown: true }]);
   });
 });
 
@@ -320,11 +320,11 @@ describe("after a delay of this process", () => {
     expect(network.runUntil(800).timesOf("ping", "a")).toEqual([0, 300 + delayMs, next]);
   });
 
-  test("a member has missed only four more rounds", () => {
+  test("a member has missed only four more retries", () => {
     const network = new Network({ a: "alive" }).powerOff("a").runUntil(20);
     network.detector.stalled(2_000);
     network.now = 2_120;
-    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 2_640, isDown: true }]);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 2_640, isDown: true }]);
   });
 });
 
@@ -348,12 +348,12 @@ test.each([
 describe("dead members", () => {
   test.each(["dead", "unseen"] as const)("are down while their kernel is silent: %s", (state) => {
     const network = new Network({ a: state }).crash("a").runUntil(5_000).powerOff("a");
-    expect(network.runUntil(9_000).verdicts).toEqual([{ at: 6_020, node: "a", isDown: true }]);
+    expect(network.runUntil(9_000).deaths).toEqual([{ at: 6_020, node: "a", isDown: true }]);
     network.silentKernels.clear();
     expect(network.runUntil(9_300).member("a")).toMatchObject({ state: "dead", isDown: false });
   });
 
-  test("get one round per interval", () => {
+  test("get one retry per interval", () => {
     const network = new Network({ a: "dead", b: "dead", c: "alive" }).runUntil(300);
     expect(network.timesOf("ping", "a")).toEqual([0, 300]);
     const kernels = network.sent.filter(({ kind }) => kind === "kernel");
@@ -381,17 +381,17 @@ describe("a rumor of a death in a large cluster", () => {
     return { network, node: others[0]?.node ?? "" };
   }
 
-  test("takes one round for a node that is down", () => {
+  test("takes one retry for a node that is down", () => {
     const { network, node } = verifying(true);
     network.powerOff(node).runUntil(1_000);
-    expect(network.verdicts).toEqual([{ at: 30, node, isDown: true }]);
+    expect(network.deaths).toEqual([{ at: 30, node, isDown: true }]);
   });
 
-  test("takes one round for a silent speaker, also if the rumor is repeated", () => {
+  test("takes one retry for a silent speaker, also if the rumor is repeated", () => {
     const { network, node } = verifying(false);
     const member = network.crash(node).runUntil(100).member(node);
     network.detector.verify(member, { ...member, state: "dead" }, 100);
-    expect(network.runUntil(1_000).verdicts).toMatchObject([{ at: 30, isDown: false }]);
+    expect(network.runUntil(1_000).deaths).toMatchObject([{ at: 30, isDown: false }]);
   });
 
   test("that others contradict gets the dead member one probe", () => {
@@ -402,7 +402,7 @@ describe("a rumor of a death in a large cluster", () => {
   });
 
   test("does nothing to a member that answers", () => {
-    expect(verifying(true).network.runUntil(1_000).verdicts).toEqual([]);
+    expect(verifying(true).network.runUntil(1_000).deaths).toEqual([]);
   });
 
   test("is verified for 64 members at a time", () => {
@@ -414,6 +414,6 @@ describe("a rumor of a death in a large cluster", () => {
     const network = new Network({ a: "alive" }).runUntil(10).powerOff("a");
     const member = network.member("a");
     network.detector.verify(member, { ...member, state: "dead", isDown: true }, 10);
-    expect(network.runUntil(2_000).verdicts).toMatchObject([{ at: 1_240 }]);
+    expect(network.runUntil(2_000).deaths).toMatchObject([{ at: 1_240 }]);
   });
 });

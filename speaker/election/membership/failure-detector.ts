@@ -8,10 +8,10 @@
  * kernel. The member is
  *
  * - suspect when the first retry has failed;
- * - dead when its speaker has been silent for `suspicionTimeoutMs`, or for `RESTART_TIMEOUT_MS` if
- *   it has announced a restart;
- * - dead, and its node down, while its kernel has missed all retries of the last `outageMs`,
- *   whatever the member's state was before.
+ * - dead when its speaker is silent for `suspicionTimeoutMs`, or for `RESTART_TIMEOUT_MS` if it has
+ *   announced a restart;
+ * - dead, and its node down, while its kernel has missed the retries of `outageMs`, whatever the
+ *   member's state was before.
  *
  * For example, with the default profile, a node loses power just before a probe at 0 ms. The
  * retries follow at 20, 120, and so on up to 920 ms. The member is suspect at 120 ms, and its node

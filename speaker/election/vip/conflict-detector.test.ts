@@ -17,12 +17,12 @@ interface Case extends ContextOptions, Partial<Omit<AddressReply, "kind">> {
 }
 
 /** This node is "c". Unless the case says otherwise, it knows the live members "a" and "b". */
-function identify(situation: Case): string {
-  const { address = VIP, mac = macOf("a"), leader, gateway, kernelsAnswer } = situation;
-  const peers = { a: {}, b: {}, ...situation.peers };
-  const detector = new ConflictDetector(contextOf({ ...situation, peers }));
+function identify(given: Case): string {
+  const { address = VIP, mac = macOf("a"), leader, gateway, kernelsAnswer } = given;
+  const peers = { a: {}, b: {}, ...given.peers };
+  const detector = new ConflictDetector(contextOf({ ...given, peers }));
   const reply = { kind: "reply", address, mac, interfaceIndex: 2, leader, gateway } as const;
-  const [vip = new Vip(VIP)] = new VipTable().upsert(rowOf(situation.candidates));
+  const [vip = new Vip(VIP)] = new VipTable().upsert(rowOf(given.candidates));
   const responder = detector.identify({ ...reply, kernelsAnswer }, vip);
   return responder === undefined ? "nothing" : `${responder.by} ${responder.node ?? "?"}`;
 }
@@ -83,8 +83,8 @@ test.each<[string, string, Case]>([
     { metalLbNodes: ["a"], candidates: "c" },
   ],
   ["that no node with MetalLB sends", "host ?", { mac: "x", metalLbNodes: ["a", "c", "e"] }],
-])("a reply %s means: %s", (_, expected, situation) => {
-  expect(identify(situation)).toBe(expected);
+])("a reply %s means: %s", (_, expected, given) => {
+  expect(identify(given)).toBe(expected);
 });
 
 test("a report names at most 20 members whose MAC addresses aren't known", () => {

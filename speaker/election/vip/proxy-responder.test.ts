@@ -19,8 +19,8 @@ test.each<[string | undefined, string, ContextOptions]>([
     { peers: { a, b: { info: routedInfoOf("b") } } },
   ],
   [undefined, "this node is in another subnet", { info: routedInfoOf("c"), peers: { a } }],
-])("a speaker answers with %s if %s", (mac, _, situation) => {
-  expect(proxyMacFor(request, contextOf(situation))).toBe(mac);
+])("a speaker answers with %s if %s", (mac, _, given) => {
+  expect(proxyMacFor(request, contextOf(given))).toBe(mac);
 });
 
 test("a speaker answers only where the leader would", () => {

@@ -69,9 +69,7 @@ export class SubnetChanges {
     this.#delay.cancel(node);
   }
 
-  /**
-   * Forgets the former subnets of the nodes whose delay is over. Returns true if there were any.
-   */
+  /** Forgets the former subnets whose delay is over. Returns true if there were any. */
   expire(now: Instant): boolean {
     if (!this.#delay.expire(now)) return false;
     for (const node of this.#changes.keys()) {

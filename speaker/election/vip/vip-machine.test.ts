@@ -239,7 +239,7 @@ describe("a leader", () => {
     });
   });
 
-  test("11. raises its term above that of an overruled leader", () => {
+  test("11. raises its term above that of a preempted leader", () => {
     expect(evaluate(leader, { termAbovePreempted: (term) => term + 5 })).toEqual({
       state: { ...leader, term: 12 },
     });
@@ -275,7 +275,7 @@ describe("a leader", () => {
     });
   });
 
-  test("14. confirms a provisional claim when it's no longer cut off", () => {
+  test("14. confirms a provisional claim when it's no longer isolated", () => {
     const { state } = evaluate(BACKUP, { needsProbe: false, isIsolated: true });
     expect(state).toMatchObject({ kind: "leader", term: 0 });
     expect(
@@ -298,13 +298,13 @@ describe("a leader", () => {
     expect(evaluate(leader, {}, 61_000)).toEqual({ state, action: "refresh" });
   });
 
-  test("15. probes at most every 250 ms, however often a rival announces", () => {
+  test("15. probes at most every 250 ms, however often another leader announces", () => {
     const state = { ...leader, probeAt: 3_900, probedAt: 900 };
     const next = react(state, { kind: "otherAnnouncerSeen" }, { hasQuorum: false });
     expect(deadlineOf(next.state)).toBe(1_150);
   });
 
-  test("15. probes for a rival every 3 s while it has no quorum", () => {
+  test("15. probes for another leader every 3 s while it has no quorum", () => {
     const view = { hasQuorum: false };
     const state = { ...leader, probeAt: 4_000 };
     expect(evaluate(leader, view)).toEqual({ state });
@@ -327,7 +327,7 @@ describe("a leader", () => {
     expect(deadlineOf(react(probed.state, event, {}, 1_001).state)).toBe(leader.refreshAt);
   });
 
-  test("15. probes at once when a rival announces the VIP, and remembers its MAC address", () => {
+  test("15. probes at once when another leader announces, and remembers its MAC address", () => {
     const view = { hasQuorum: false };
     const { state } = react(leader, { kind: "otherAnnouncerSeen", mac: macOf("b") }, view);
     expect(state).toMatchObject({ probeAt: 1_000, unicastProbeMac: macOf("b") });
@@ -336,7 +336,7 @@ describe("a leader", () => {
     });
   });
 
-  test("15. leaves 250 ms between its probes, however often a rival announces", () => {
+  test("15. leaves 250 ms between its probes, however often another leader announces", () => {
     const view = { hasQuorum: false };
     const probed = evaluate({ ...leader, probeAt: 1_000 }, view).state;
     expect(deadlineOf(react(probed, { kind: "otherAnnouncerSeen" }, view, 1_001).state)).toBe(
