@@ -16,6 +16,17 @@ export interface ServiceOutcome extends TestOutcome {
   readonly skippedPorts?: number;
 }
 
+/**
+ * An outcome as it's stored in `status.test` of a ServiceL2Status. All fields are optional, because
+ * another program may be the writer.
+ */
+export interface TestStatus extends Partial<ServiceOutcome> {
+  /** The node that ran the test. */
+  readonly from?: string;
+  /** If the result is `OtherHost`, and that host is a node of the cluster: its name. */
+  readonly node?: string | undefined;
+}
+
 /** Most TCP ports of one Service that are tested. */
 export const MAX_TESTED_PORTS = 100;
 /** A test ends after this many ports that fail and aren't just closed. Each takes many seconds. */
@@ -56,6 +67,14 @@ export function combineAddresses(outcomes: readonly TestOutcome[]): TestOutcome 
   const isOfAll = failure === undefined || (failure.result === "Refused" && !hasListener);
   const { address: _address, ...ofAll } = outcome;
   return isOfAll ? ofAll : outcome;
+}
+
+/**
+ * Whether there is a result, and it's a failure. `OtherNetwork` is none, because it only says that
+ * the tester has no path to the address.
+ */
+export function isFailure(result: TestResult | undefined): boolean {
+  return result !== undefined && result !== "Connected" && result !== "OtherNetwork";
 }
 
 /** No pod listens on the port. That can be on purpose, as with FTP or a gateway. */

@@ -1,0 +1,104 @@
+/**
+ * What the connection tester knows about the cluster: which speakers run, which node leads each
+ * Service, and, from these two, which speaker tests it. It also has this node's interfaces.
+ */
+import { ObjectsByService } from "../../../lib/kube/objects-by-service.ts";
+import type { CustomResource } from "../../../lib/kube/objects.ts";
+import { rank } from "../../../lib/placement/rank.ts";
+import { leaderAmong } from "../../../lib/status/leader.ts";
+import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { serviceOf } from "../status/writers/leader-statuses.ts";
+import type { ConnectionTesterOptions } from "./options.ts";
+import type { TestStatus } from "./service-outcome.ts";
+
+/**
+ * A ServiceL2Status: its metadata, and the fields of its `status`. Those are all optional, because
+ * another program may be the writer.
+ */
+export interface LeaderStatus extends Pick<CustomResource, "metadata"> {
+  readonly node?: string;
+  readonly since?: string;
+  readonly mac?: string;
+  readonly interfaces?: readonly unknown[];
+  readonly test?: TestStatus | undefined;
+}
+
+/** Follows the membership and all nodes' ServiceL2Statuses. A Service is "namespace/name". */
+export class ClusterView {
+  /** This node's network interfaces. */
+  interfaces: readonly NetworkInterface[] = [];
+  /** The ServiceL2Statuses of all nodes. A Service has several while its VIP moves. */
+  readonly statuses = new ObjectsByService<CustomResource>(serviceOf);
+  /** The other nodes whose speakers are alive. */
+  readonly alive = new Set<string>();
+  /** The other nodes that are down, or that this node can't reach. */
+  readonly #down = new Set<string>();
+  /** The other nodes whose speakers have lost the API server, and so can't write a result. */
+  readonly #unsynced = new Set<string>();
+  /** The MAC addresses of the other nodes that aren't down. */
+  readonly #macs = new Map<string, readonly string[]>();
+  readonly #options: ConnectionTesterOptions;
+
+  constructor(options: ConnectionTesterOptions) {
+    this.#options = options;
+  }
+
+  /** Applies the packet thread's news about interfaces and other speakers, and ignores the rest. */
+  onThreadMessage(message: FromPacketThread): void {
+    if (message.kind === "started" || message.kind === "interfaces") {
+      this.interfaces = message.interfaces;
+    } else if (message.kind === "memberInfo") {
+      this.#macs.set(message.node, message.info.macs);
+      setIncluded(this.#unsynced, message.node, !message.info.isSynced);
+    } else if (message.kind === "member") {
+      if (message.state === "down") this.#macs.delete(message.node);
+      setIncluded(this.#down, message.node, message.state === "down");
+      setIncluded(this.alive, message.node, message.state === "alive");
+    }
+  }
+
+  /** The other node that has this MAC address, if there is one. */
+  nodeWithMac(mac: string): string | undefined {
+    return this.#macs.entries().find(([, macs]) => macs.includes(mac))?.[0];
+  }
+
+  /** The ServiceL2Status of the Service's leader. Of several, it prefers one of a live speaker. */
+  leaderOf(service: string): LeaderStatus | undefined {
+    const objects = this.statuses.of(service);
+    const statuses = objects.map(({ metadata, status }) => ({ ...Object(status), metadata }));
+    const isAlive = (node: string): boolean => node === this.#options.node || this.alive.has(node);
+    return leaderAmong<LeaderStatus>(statuses, (node) => (isAlive(node) ? 0 : 1));
+  }
+
+  /**
+   * Whether the ServiceL2Status still belongs to the Service's leader, and the leader is another
+   * node. If not, the VIP has moved, and a test that began before says nothing about it.
+   */
+  isStillLeader(service: string, { metadata }: LeaderStatus): boolean {
+    if (this.#options.leads(service)) return false;
+    const current = this.leaderOf(service)?.metadata;
+    return current?.name === metadata.name && current.uid === metadata.uid;
+  }
+
+  /**
+   * Whether this speaker tests the Service. All speakers rank the live speakers other than the
+   * leader by the same hash, so they agree on the tester without exchanging messages.
+   */
+  isTester(service: string, { node: leader = "", test }: LeaderStatus): boolean {
+    const { node: self } = this.#options;
+    // A speaker in another network sees the leader as down, ranks itself first, and would overwrite
+    // the results of the real tester. So only its former tester tests a leader that is down.
+    if (this.#down.has(leader) && test?.from !== self) return false;
+    // The first result doesn't wait for a speaker that can't write it.
+    const others = test === undefined ? this.alive.difference(this.#unsynced) : this.alive;
+    const nodes = [self, ...others].filter((node) => node !== leader);
+    const candidates = nodes.map((node) => ({ node, score: 0 }));
+    return rank(service, candidates)[0] === self;
+  }
+}
+
+function setIncluded(nodes: Set<string>, node: string, isIncluded: boolean): void {
+  if (isIncluded) nodes.add(node);
+  else nodes.delete(node);
+}

@@ -1,0 +1,19 @@
+/** What the connection tester and its parts need from the rest of the speaker. */
+import type { KubeClient } from "../../../lib/kube/client.ts";
+import type { AddressTable } from "../../../lib/placement/address-table.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { TestSystem } from "./run-test.ts";
+
+/** The connection tester's dependencies. In the functions, a Service is "namespace/name". */
+export interface ConnectionTesterOptions extends TestSystem {
+  readonly client: KubeClient;
+  readonly log: Logger;
+  /** Name of this node. */
+  readonly node: string;
+  readonly table: Pick<AddressTable, "announcementOf">;
+  /** Whether this node is the leader of the Service. The status objects can lag behind. */
+  readonly leads: (service: string) => boolean;
+  /** Number of the Service's endpoints that get traffic. */
+  readonly podsOf: (service: string) => number;
+  readonly tcpPortsOf: (service: string) => readonly number[];
+}

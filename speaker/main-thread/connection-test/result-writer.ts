@@ -1,0 +1,129 @@
+/**
+ * Writes the results of connection tests to `status.test` of the leader's ServiceL2Status. Every
+ * write reaches all speakers, so a result is written only if it tells the user something new.
+ */
+import { isNotFound } from "../../../lib/kube/client.ts";
+import { namespacedNameOf, serviceL2Statuses } from "../../../lib/kube/objects.ts";
+import { WorkQueue } from "../../../lib/kube/work-queue.ts";
+import { isSimilarShare, shareOf } from "../../../lib/status/connection-counts.ts";
+import type { ClusterView, LeaderStatus } from "./cluster-view.ts";
+import type { ConnectionTesterOptions } from "./options.ts";
+import { isFailure, type ServiceOutcome, type TestStatus } from "./service-outcome.ts";
+import { TESTS_PER_BATCH } from "./test-schedule.ts";
+
+/**
+ * Flap damping: how many tests in a row must find a different failure before it replaces the one
+ * in the status. One fault can give alternating results. For example, a leader that can't reach a
+ * pod limits the rate of its ICMP errors, so tests find `NotForwarded` or `Silence` by chance.
+ */
+const TESTS_TO_REPLACE_FAILURE = 3;
+/** The fields that only some results have. */
+const OPTIONAL = ["address", "mac", "node", "closedPorts", "skippedPorts", "connections"] as const;
+
+/** Keeps the latest result of each Service until it's written, and retries with a backoff. */
+export class ResultWriter {
+  readonly #options: ConnectionTesterOptions;
+  readonly #cluster: ClusterView;
+  readonly #queue: WorkQueue;
+  /** By Service: the leader's status with a result that the API server doesn't have yet. */
+  readonly #pending = new Map<string, LeaderStatus>();
+  /** By Service: how many results in a row were dropped. See `TESTS_TO_REPLACE_FAILURE`. */
+  readonly #dropped = new Map<string, number>();
+
+  constructor(options: ConnectionTesterOptions, cluster: ClusterView) {
+    this.#options = options;
+    this.#cluster = cluster;
+    this.#queue = new WorkQueue({ ...options, name: "connectionTests", baseBackoffMs: 500 });
+    this.#queue.run((service) => this.#write(service), { concurrency: TESTS_PER_BATCH });
+  }
+
+  /** Starts no further writes. */
+  stop(): void {
+    void this.#queue.stop();
+  }
+
+  /** Resets the flap damping of a Service that no longer has a leader. */
+  forget(service: string): void {
+    this.#dropped.delete(service);
+  }
+
+  /** The result that the Service's status has, or will have after the pending write. */
+  lastResult(service: string): TestStatus["result"] {
+    return (this.#pending.get(service)?.test ?? this.#cluster.leaderOf(service)?.test)?.result;
+  }
+
+  /**
+   * Queues the outcome of a test for the leader's status, unless flap damping drops it. Undefined
+   * removes the result from the status.
+   */
+  submit(service: string, leader: LeaderStatus, outcome: ServiceOutcome | undefined): void {
+    const last = this.lastResult(service);
+    const isOtherFailure = [last, outcome?.result].every(isFailure) && outcome?.result !== last;
+    const count = (this.#dropped.get(service) ?? 0) + 1;
+    if (isOtherFailure && count < TESTS_TO_REPLACE_FAILURE) {
+      this.#dropped.set(service, count);
+      return;
+    }
+    this.#dropped.delete(service);
+    const node = outcome?.mac === undefined ? undefined : this.#cluster.nodeWithMac(outcome.mac);
+    const test = outcome && { from: this.#options.node, ...outcome, node };
+    const isQueued = this.#pending.has(service);
+    this.#pending.set(service, { ...leader, test });
+    // Adding a Service to the queue again would end the backoff of a write that has failed.
+    if (!isQueued) this.#queue.add(service);
+  }
+
+  /**
+   * Writes the Service's pending result, unless it's outdated or says nothing new.
+   *
+   * @throws KubeError
+   */
+  async #write(service: string): Promise<"done"> {
+    const pending = this.#pending.get(service);
+    if (pending === undefined) return "done";
+    if (this.#cluster.isStillLeader(service, pending) && this.#shouldWrite(service, pending.test)) {
+      await this.#patch(pending).catch((error: unknown) => {
+        if (!isNotFound(error)) throw error;
+      });
+    }
+    // A newer result can arrive during the request, and then needs a write of its own.
+    if (this.#pending.get(service) === pending) this.#pending.delete(service);
+    else this.#queue.add(service);
+    return "done";
+  }
+
+  /**
+   * Whether the result should replace the one in the status. In a partition, each side has its own
+   * tester, and they would overwrite each other's `from` forever. So a tester that has no contact
+   * with the leader's speaker overwrites another tester only if it has a different `result`.
+   */
+  #shouldWrite(service: string, test: TestStatus | undefined): boolean {
+    const { node: leader = "", test: written } = this.#cluster.leaderOf(service) ?? {};
+    const isOwn = written === undefined || written.from === this.#options.node;
+    if (isOwn || this.#cluster.alive.has(leader)) return differsNotably(test, written);
+    return test?.result !== "OtherNetwork" && test?.result !== written.result;
+  }
+
+  async #patch({ metadata, test }: LeaderStatus): Promise<void> {
+    // A merge patch keeps the fields that it omits, so null has to remove those of the old result.
+    const fields = Object.fromEntries(OPTIONAL.map((field) => [field, test?.[field] ?? null]));
+    const patch = { status: { test: test === undefined ? null : { ...test, ...fields } } };
+    const name = namespacedNameOf(metadata);
+    await this.#options.client.patch(serviceL2Statuses, name, patch, { subresource: "status" });
+  }
+}
+
+/** Whether two results differ by more than chance, which changes the counts in every test. */
+function differsNotably(test: TestStatus | undefined, written: TestStatus | undefined): boolean {
+  if (test === undefined || written === undefined) return test !== written;
+  const fields = ["from", "result", "address", "mac", "node"] as const;
+  if (fields.some((field) => test[field] !== written[field])) return true;
+  const hasOtherPorts =
+    test.ports?.join() !== written.ports?.join() ||
+    test.closedPorts?.join() !== written.closedPorts?.join() ||
+    test.skippedPorts !== written.skippedPorts;
+  // With `Partial`, it's a matter of chance which ports reach the pod that fails.
+  if (test.result !== "Partial" && hasOtherPorts) return true;
+  if (test.connections === undefined || written.connections === undefined) return false;
+  return !isSimilarShare(shareOf(test.connections), shareOf(written.connections));
+}

@@ -1,0 +1,116 @@
+/**
+ * Tests one Service: each TCP port, one after the other, on each of the Service's addresses. An
+ * unexpected result is confirmed here, by repeating the test of that port.
+ */
+import { parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { sleep } from "../../../lib/runtime/clock.ts";
+import type { ClusterView, LeaderStatus } from "./cluster-view.ts";
+import { MAX_ATTEMPTS, type TestOutcome } from "./connection-test.ts";
+import type { ConnectionTesterOptions } from "./options.ts";
+import { runTest } from "./run-test.ts";
+import type { PortOutcome, ServiceOutcome } from "./service-outcome.ts";
+import { combineAddresses, isComplete, portsToTest, summarize } from "./service-outcome.ts";
+
+/**
+ * Time to the test that confirms an unexpected result. The first result can be an accident: the
+ * address was moving, a pod was restarting, or packets got lost. A new leader may stay silent for
+ * `WAIT_AT_MOST_MS` (speaker/both-threads/forwarding-wait.ts), and its second test ends later than
+ * that.
+ */
+const CONFIRM_DELAY_MS = 1_000;
+/** Most tests of one port in a row. If no result is confirmed by then, the last one counts. */
+const MAX_ROUNDS = 4;
+/** Connections for each pod in a short test. If one pod fails, 98% of these tests notice. */
+const ATTEMPTS_PER_POD = 4;
+
+/** One test of one Service. */
+export interface ServiceTest extends ConnectionTesterOptions {
+  readonly cluster: ClusterView;
+  /** "namespace/name" of the Service. */
+  readonly service: string;
+  /** The leader's ServiceL2Status when the test starts. It has the previous result. */
+  readonly leader: LeaderStatus;
+  /** Whether the result is no longer needed. The test then ends early. */
+  readonly isCanceled: () => boolean;
+  /** Counts a port toward the rate limit, and returns the milliseconds to wait before its test. */
+  readonly reserveSlot: () => number;
+}
+
+/**
+ * Tests the Service's TCP ports. The caller counts the first one toward the rate limit.
+ *
+ * @returns undefined if the Service can't be tested. After a cancellation, ignore the result.
+ * @throws SysError
+ */
+export async function testService(test: ServiceTest): Promise<ServiceOutcome | undefined> {
+  const outcomes: PortOutcome[] = [];
+  const tcpPorts = test.tcpPortsOf(test.service);
+  for (const port of portsToTest(tcpPorts)) {
+    if (outcomes.length > 0) await sleep(test.clock, test.reserveSlot());
+    const outcome = await testPort(test, port);
+    if (outcome === undefined) return undefined;
+    outcomes.push({ ...outcome, port });
+    if (isComplete(outcomes)) break;
+  }
+  return summarize(outcomes, tcpPorts.length);
+}
+
+/**
+ * Tests a port until its result is confirmed: it equals the one in the leader's status, or comes
+ * twice in a row. For example, for a port that worked before:
+ *
+ *     Connected                    gives Connected after one short test
+ *     Silence, Connected           gives Connected, because the silence was an accident
+ *     Silence, Refused, Refused    gives Refused
+ */
+async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
+  const expected = expectedResult(test.leader, port);
+  let outcome: TestOutcome | undefined;
+  for (let round = 0; round < MAX_ROUNDS; round += 1) {
+    if (round > 0) await sleep(test.clock, CONFIRM_DELAY_MS);
+    if (test.isCanceled()) break;
+    const previous = outcome?.result;
+    const isShort = round === 0 && expected === "Connected";
+    outcome = await testAddresses(test, port, isShort ? shortTestAttempts(test) : MAX_ATTEMPTS);
+    if (outcome === undefined || outcome.result === expected || outcome.result === previous) break;
+  }
+  return outcome;
+}
+
+/** The port's result in the leader's status. A port that the status doesn't name should work. */
+function expectedResult({ test }: LeaderStatus, port: number): string | undefined {
+  if (test?.closedPorts?.includes(port) === true) return "Refused";
+  return test?.ports?.includes(port) === true ? test.result : "Connected";
+}
+
+/** Number of connections in a short test, which is the first test of a port that should work. */
+function shortTestAttempts({ service, podsOf }: ServiceTest): number {
+  const pods = podsOf(service);
+  return pods === 0 ? MAX_ATTEMPTS : Math.min(ATTEMPTS_PER_POD * pods, MAX_ATTEMPTS);
+}
+
+/**
+ * Tests one port once on each of the Service's addresses. Undefined if a test from this node can't
+ * prove anything, as when the Service admits only certain clients.
+ */
+async function testAddresses(
+  test: ServiceTest,
+  port: number,
+  attempts: number,
+): Promise<TestOutcome | undefined> {
+  const { addresses = [], sample } = test.table.announcementOf(test.service) ?? {};
+  if (sample === undefined || sample.clients.length > 0) return undefined;
+  const { mac, interfaces = [] } = test.leader;
+  const outcomes: TestOutcome[] = [];
+  for (const [index, address] of addresses.entries()) {
+    // The status has only one MAC address, of an interface on which the leader answers for the
+    // first address. For other addresses, or with several interfaces, any MAC address may be right.
+    const leader = index === 0 && interfaces.length < 2 ? mac : undefined;
+    const tested = { target: parseIpAddress(address), port, leader, attempts };
+    const outcome = await runTest(tested, test.cluster.interfaces, test);
+    if (outcome === undefined) continue;
+    outcomes.push(addresses.length > 1 ? { ...outcome, address } : outcome);
+    if (outcome.result !== "Connected" && outcome.result !== "Refused") break;
+  }
+  return combineAddresses(outcomes);
+}

@@ -1,0 +1,166 @@
+/**
+ * Decides when each Service is tested. A Service has one deadline. An event can only bring it
+ * forward, and the start of a test sets it to the regular interval. For example, in a small
+ * cluster, with an application that starts to listen late (times are rounded):
+ *
+ *     Time  What happens                                  Next test
+ *      0 s  A leader's status appears, without a result    1 s  NEW_LEADER_DELAY_MS
+ *      1 s  A test starts                                 61 s  INTERVAL_MS
+ *      3 s  It ends with Refused, which is a new failure   8 s  RETRY_MS.newFailure
+ *      8 s  A test starts                                 68 s  INTERVAL_MS
+ *      9 s  It ends with Refused again                    39 s  RETRY_MS.sameFailure
+ *     20 s  The Service's pods change                   22.5 s  CHANGE_DELAY_MS
+ *
+ * 22.5 s A test starts, and ends with Connected 82.5 s INTERVAL_MS
+ *
+ * Every speaker keeps the deadlines of all Services, because it can become their tester at any
+ * time. A rate limit delays the tests if too many are due.
+ */
+import type { Timer } from "../../../lib/runtime/clock.ts";
+import { Deadlines } from "../../state-machine/deadlines.ts";
+import type { ClusterView } from "./cluster-view.ts";
+import type { ConnectionTesterOptions } from "./options.ts";
+import { portsToTest } from "./service-outcome.ts";
+
+/** Time from a new leader to the test (milliseconds). */
+const NEW_LEADER_DELAY_MS = 1_000;
+/**
+ * Time from a change of the Service or its pods to the test. kube-proxy needs up to two seconds for
+ * such a change.
+ */
+const CHANGE_DELAY_MS = 2_500;
+/** Time between two tests without a change. It grows with the number of Services, to save CPU. */
+const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as const;
+/**
+ * Time to the next test after a failure, which often ends without a change in the cluster: an
+ * application starts to listen, or kube-proxy catches up. A new failure is the most likely to end.
+ */
+const RETRY_MS = { newFailure: 5_000, sameFailure: 30_000 } as const;
+/**
+ * A Service with up to this many ports is tested at the regular interval. One with twice as many is
+ * tested half as often, and so on, so that it costs no more than a few other Services.
+ */
+const PORTS_PER_INTERVAL = 4;
+/** The rate limit: most ports that all speakers together test in a second. */
+const PORTS_PER_SECOND = 20;
+/**
+ * Most tests that a speaker starts at once. A test's broadcasts wake all speakers, and tests that
+ * start together wake them less often.
+ */
+export const TESTS_PER_BATCH = 10;
+
+/**
+ * Starts the test of a Service that is due, or returns undefined if another speaker tests it. The
+ * promise resolves when the test ends, and must not reject.
+ */
+type StartTest = (service: string) => Promise<void> | undefined;
+
+/** The deadlines of all Services, the rate limit, and the one timer that serves both. */
+export class TestSchedule {
+  readonly #options: ConnectionTesterOptions;
+  readonly #cluster: ClusterView;
+  readonly #startTest: StartTest;
+  /** When each Service with a leader is tested next. */
+  readonly #deadlines = new Deadlines();
+  /** The Services that this speaker is testing now. */
+  readonly #running = new Set<string>();
+  /** The earliest time at which the rate limit allows the test of another port. */
+  #nextSlotAt = 0;
+  #timer: Timer | undefined;
+  /** Whether `stop` was called. Tests that still run should then end. */
+  isStopped = false;
+
+  constructor(options: ConnectionTesterOptions, cluster: ClusterView, startTest: StartTest) {
+    this.#options = options;
+    this.#cluster = cluster;
+    this.#startTest = startTest;
+  }
+
+  /** Starts no further tests. */
+  stop(): void {
+    this.isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** Schedules or cancels the test of a Service after one of its ServiceL2Statuses has changed. */
+  statusChanged(service: string): void {
+    const leader = this.#cluster.leaderOf(service);
+    if (leader === undefined) return this.#deadlines.clear(service);
+    if (leader.test === undefined) return this.#testWithin(service, NEW_LEADER_DELAY_MS);
+    if (this.#deadlines.get(service) !== undefined) return;
+    // A speaker that starts finds many Services with a result. Spread them over the interval.
+    this.#testWithin(service, this.#intervalMs() * this.#options.random.next());
+  }
+
+  /** Schedules an early test after a change of the Service or its pods, if it has a leader. */
+  serviceChanged(service: string): void {
+    if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
+  }
+
+  /** Schedules an early test of a Service whose test has just failed. */
+  retry(service: string, kind: keyof typeof RETRY_MS): void {
+    // If all Services fail, retries use at most half of the rate, so that new Services don't wait.
+    const testAllMs = (this.#cluster.statuses.size * 1000) / PORTS_PER_SECOND;
+    this.#testWithin(service, Math.max(RETRY_MS[kind], 2 * testAllMs) * this.#portFactor(service));
+  }
+
+  /**
+   * Counts the test of one port toward the rate limit, of which each live speaker has an equal
+   * share. Returns the milliseconds until the limit allows that test.
+   */
+  reserveSlot(): number {
+    const now = this.#options.clock.now();
+    const slotAt = Math.max(now, this.#nextSlotAt);
+    this.#nextSlotAt = slotAt + ((this.#cluster.alive.size + 1) * 1000) / PORTS_PER_SECOND;
+    return slotAt - now;
+  }
+
+  /** Schedules a test after the delay, unless one is due earlier. */
+  #testWithin(service: string, delayMs: number): void {
+    const earliest = this.#deadlines.next();
+    this.#deadlines.setEarlier(service, this.#options.clock.now() + delayMs);
+    if (this.#deadlines.next() !== earliest) this.#setTimer();
+  }
+
+  #intervalMs(): number {
+    const { shortest, perService, longest } = INTERVAL_MS;
+    return Math.min(Math.max(shortest, this.#cluster.statuses.size * perService), longest);
+  }
+
+  /** How many times longer the Service waits between tests. See `PORTS_PER_INTERVAL`. */
+  #portFactor(service: string): number {
+    const { length } = portsToTest(this.#options.tcpPortsOf(service));
+    return Math.max(1, Math.ceil(length / PORTS_PER_INTERVAL));
+  }
+
+  /** Sets the timer to the earliest deadline, or later if the rate limit demands it. */
+  #setTimer(): void {
+    const { clock } = this.#options;
+    const earliest = this.#deadlines.next();
+    this.#timer?.cancel();
+    if (earliest === undefined || this.isStopped) return;
+    const delayMs = Math.max(earliest, this.#nextSlotAt) - clock.now();
+    this.#timer = clock.after(delayMs, () => this.#startDueTests());
+  }
+
+  #startDueTests(): void {
+    const now = this.#options.clock.now();
+    for (let started = 0; started < TESTS_PER_BATCH;) {
+      const service = this.#deadlines.popDue(now);
+      if (service === undefined) break;
+      if (this.#running.has(service)) {
+        // A change during a running test can invalidate its result, so test again soon.
+        this.#deadlines.set(service, now + CHANGE_DELAY_MS);
+        continue;
+      }
+      this.#deadlines.set(service, now + this.#intervalMs() * this.#portFactor(service));
+      const test = this.#startTest(service);
+      if (test === undefined) continue;
+      started += 1;
+      this.reserveSlot();
+      this.#running.add(service);
+      void test.finally(() => this.#running.delete(service));
+    }
+    this.#setTimer();
+  }
+}
