@@ -215,6 +215,8 @@ export default defineConfig({
     "no-nested-ternary": "error",
     "no-restricted-imports": ["error", { paths: [NO_IT] }],
     "no-sequences": ["error", { allowInParentheses: false }],
+    // It sees only built-in error classes in catch clauses. Our own classes need a cause too.
+    "preserve-caught-error": "error",
     "typescript/consistent-type-imports": "error",
     "typescript/explicit-function-return-type": [
       "error",

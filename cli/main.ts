@@ -61,7 +61,7 @@ function connect(flags: ConnectionFlags): Connection {
       namespace: kubeConfig.getContextObject(cluster)?.namespace ?? "default",
     };
   } catch (error) {
-    throw new CliError(`Can't use your kubeconfig. ${messageOf(error)}`);
+    throw new CliError(`Can't use your kubeconfig. ${messageOf(error)}`, { cause: error });
   }
 }
 
@@ -116,6 +116,7 @@ async function saveArchive(path: string, files: ReadonlyMap<string, string>): Pr
   } catch (error) {
     throw new CliError(
       `Can't write ${path}: ${messageOf(error)}. Choose another file with --filename.`,
+      { cause: error },
     );
   }
 }

@@ -197,6 +197,7 @@ export function checkLabPossible(): void {
     throw new LabUnavailable(
       "The lab needs network namespaces with nftables, but this machine can't create them: " +
         `${String(probe.stderr ?? probe.error?.message).trim()}.`,
+      probe.error && { cause: probe.error },
     );
   }
 }

@@ -48,7 +48,8 @@ function oidcAuthenticator(flags: ConnectionFlags, { clock, kubectl }: Tools): A
       if (expiresMs <= clock.wallMs()) {
         // Any request will do, because kubectl renews the token before it sends one.
         await kubectl(flags, ["get", "--raw", "/version"]).catch((error: Error) => {
-          throw new Error(`kubectl can't renew your OIDC token (${error.message}). Log in again`);
+          const message = `kubectl can't renew your OIDC token (${error.message}). Log in again`;
+          throw new Error(message, { cause: error });
         });
       }
       request.headers = { ...request.headers, Authorization: `Bearer ${readIdToken()}` };

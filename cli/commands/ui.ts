@@ -27,7 +27,7 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
     const { namespace } = view.snapshot;
     const options = { files: page, client, clock, namespace, cluster, port };
     const { url } = await startLivePage(options).catch((error: unknown) => {
-      throw new CliError(`${messageOf(error)} Choose another one with --port.`);
+      throw new CliError(`${messageOf(error)} Choose another one with --port.`, { cause: error });
     });
     const blocks = sections(
       paragraph("Open this address in a browser on this machine:"),

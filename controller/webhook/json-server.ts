@@ -38,8 +38,8 @@ export class HttpRefusal extends Error {
   override readonly name = "HttpRefusal";
   readonly code: number;
 
-  constructor(code: number, message: string) {
-    super(message);
+  constructor(code: number, message: string, options?: ErrorOptions) {
+    super(message, options);
     this.code = code;
   }
 }
@@ -190,6 +190,6 @@ function parse(body: Buffer, reserve: Reserve): unknown {
     return JSON.parse(body.toString("utf8"));
   } catch (error) {
     const reason = messageOf(error);
-    throw new HttpRefusal(400, `the body isn't JSON: ${reason}`);
+    throw new HttpRefusal(400, `the body isn't JSON: ${reason}`, { cause: error });
   }
 }

@@ -63,7 +63,7 @@ function decodeRequest(body: unknown): ReturnType<typeof decodeAdmissionReview> 
   try {
     return decodeAdmissionReview(body);
   } catch (error) {
-    if (error instanceof ReviewError) throw new HttpRefusal(400, error.message);
+    if (error instanceof ReviewError) throw new HttpRefusal(400, error.message, { cause: error });
     throw error;
   }
 }

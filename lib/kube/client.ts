@@ -32,8 +32,10 @@ export class KubeError extends Error {
     reason: string;
     message: string;
     retryAfterSeconds?: number | undefined;
+    /** The error that this one replaces. */
+    cause?: unknown;
   }) {
-    super(options.message);
+    super(options.message, options);
     this.code = options.code;
     this.reason = options.reason;
     this.retryAfterSeconds = options.retryAfterSeconds;

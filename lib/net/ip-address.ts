@@ -202,8 +202,9 @@ function parseStartEnd(text: string): IpRange {
   const [start, end] = parts.map((part) => {
     try {
       return parseIpAddress(part);
-    } catch {
-      throw new AddressError(`${invalid}: ${JSON.stringify(part)} is not an IP address`);
+    } catch (error) {
+      const message = `${invalid}: ${JSON.stringify(part)} is not an IP address`;
+      throw new AddressError(message, { cause: error });
     }
   });
   if (start === undefined || start.family !== end?.family) {
@@ -232,13 +233,14 @@ export function formatIpRange({ family, first, last }: IpRange): string {
  */
 export function parseCidr(text: string): IpRange {
   const match = /^([^/]+)(?:\/0*([0-9]{1,3}))?$/.exec(text.trim());
-  const refuse = (): AddressError => new AddressError(`invalid CIDR ${JSON.stringify(text)}`);
+  const refuse = (options?: ErrorOptions): AddressError =>
+    new AddressError(`invalid CIDR ${JSON.stringify(text)}`, options);
   if (match === null) throw refuse();
   let address: IpAddress;
   try {
     address = parseIpAddress(match[1] ?? "");
-  } catch {
-    throw refuse();
+  } catch (error) {
+    throw refuse({ cause: error });
   }
   const bits = familyBits(address.family);
   const isMapped = address.family === "IPv4" && isIpv6(text);

@@ -85,7 +85,7 @@ export function runProgram({
       let why = stderr.trim().slice(0, MAX_STDERR);
       if (error.killed === true) why = `no result within ${timeoutMs / 1000} s`;
       else if (error.signal) why = `ended by ${error.signal}\n${why}`.trim();
-      reject(new Error(why === "" ? error.message : why));
+      reject(new Error(why === "" ? error.message : why, { cause: error }));
     });
     // A child that ends before it has read everything reports this with its exit code.
     if (input !== undefined) child.stdin?.on("error", () => {}).end(input);

@@ -11,6 +11,15 @@ function written(level: LogLevel): Record<string, unknown>[] {
   return lines.map((line): Record<string, unknown> => JSON.parse(line));
 }
 
+test("leaves out the cause of an error, which can quote a secret", () => {
+  const lines: string[] = [];
+  const log = createLogger("info", { write: (line) => lines.push(line) });
+  const error = new Error("invalid file", { cause: new SyntaxError("password: hunter2") });
+  log.error("failed", { error, nested: [error] });
+  expect(lines.join()).toContain("invalid file");
+  expect(lines.join()).not.toContain("hunter2");
+});
+
 test("a line has ts, level as text, event and the fields, and nothing else", () => {
   const line = written("info")[0];
   expect(line).toEqual({

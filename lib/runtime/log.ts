@@ -9,7 +9,10 @@ import { pino } from "pino";
 export const logLevels = ["all", "debug", "info", "warn", "error", "none"] as const;
 export type LogLevel = (typeof logLevels)[number];
 
-/** Fields of a line. An Error is written as its message. Secrets never become fields. */
+/**
+ * Fields of a line. Secrets never become fields. An Error is written as its message, without its
+ * `cause`, because that can be a parser's error that quotes its input.
+ */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 export interface Logger {

@@ -13,9 +13,11 @@ export class SysError extends Error {
     readonly code: string;
     readonly syscall: string;
     readonly detail?: string;
+    /** The error that this one replaces. */
+    readonly cause?: unknown;
   }) {
     const detail = options.detail === undefined ? "" : ` (${options.detail})`;
-    super(`${options.syscall}: ${options.code}${detail}`);
+    super(`${options.syscall}: ${options.code}${detail}`, options);
     this.code = options.code;
     this.syscall = options.syscall;
   }

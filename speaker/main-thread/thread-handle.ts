@@ -90,7 +90,7 @@ class PacketThread implements PacketThreadHandle {
     });
     this.#fromThread.port1.on("message", (output: PacketThreadOutput) => this.#receive(output));
     this.#worker.on("error", (error) => {
-      this.#failure = error instanceof Error ? error : new Error(String(error));
+      this.#failure = error instanceof Error ? error : new Error(String(error), { cause: error });
     });
     this.#worker.on("exit", () => this.#onExit());
   }

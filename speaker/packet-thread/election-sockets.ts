@@ -155,7 +155,7 @@ function opening<Socket>(protocol: string, endpoint: IpEndpoint, open: () => Soc
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
     const { code, syscall } = error;
-    throw new SysError({ code, syscall, detail: explain(code, protocol, endpoint) });
+    throw new SysError({ code, syscall, detail: explain(code, protocol, endpoint), cause: error });
   }
 }
 

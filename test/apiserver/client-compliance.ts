@@ -34,7 +34,9 @@ async function refusal(call: Promise<unknown>): Promise<KubeError> {
     () => undefined,
     (thrown: unknown) => thrown,
   );
-  if (!(error instanceof KubeError)) throw new Error(`expected a KubeError, got ${String(error)}`);
+  if (!(error instanceof KubeError)) {
+    throw new Error(`expected a KubeError, got ${String(error)}`, { cause: error });
+  }
   return error;
 }
 

@@ -40,6 +40,8 @@ function inScenario(
     scenario.run(seed, machine);
     return undefined;
   } catch (error) {
-    return error instanceof Violation ? error : new Violation(name, 0, String(error));
+    return error instanceof Violation
+      ? error
+      : new Violation(name, 0, String(error), { cause: error });
   }
 }

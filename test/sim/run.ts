@@ -132,6 +132,7 @@ function catchViolation(run: () => void): Violation | undefined {
       "no machine throws",
       0,
       error instanceof Error ? (error.stack ?? error.message) : String(error),
+      { cause: error },
     );
   }
 }

@@ -101,8 +101,8 @@ export class Violation extends Error {
   readonly rule: string;
   readonly at: Instant;
 
-  constructor(rule: string, at: Instant, text: string) {
-    super(`at ${at.toFixed(1)} ms: ${text}`);
+  constructor(rule: string, at: Instant, text: string, options?: ErrorOptions) {
+    super(`at ${at.toFixed(1)} ms: ${text}`, options);
     this.name = "Violation";
     this.rule = rule;
     this.at = at;

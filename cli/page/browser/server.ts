@@ -20,7 +20,7 @@ async function request(path: string, method = "GET", etag = ""): Promise<Respons
     method,
     headers: { authorization: `Bearer ${location.hash.slice(1)}`, "if-none-match": etag },
     signal: AbortSignal.timeout(TIMEOUT_MS),
-  }).catch(() => Promise.reject(new Error(NO_SERVER)));
+  }).catch((error: unknown) => Promise.reject(new Error(NO_SERVER, { cause: error })));
   if (response.status >= 400) throw new Error(await response.text());
   return response;
 }

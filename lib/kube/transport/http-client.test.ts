@@ -146,6 +146,7 @@ describe("HTTP client", () => {
     await expect(client.get(nodes, { name: "cut" })).rejects.toMatchObject({
       code: 0,
       reason: "Unreachable",
+      cause: expect.any(Error),
     });
   });
 

@@ -225,9 +225,10 @@ class HttpKubeClient implements HttpClient {
           code: 500,
           reason: "Unreadable",
           message: `a watch returned an unreadable event: ${error.message}`,
+          cause: error,
         });
       }
-      throw response?.interruption() ?? toKubeError(error, this.#connection.server);
+      throw response?.interruption({ cause: error }) ?? toKubeError(error, this.#connection.server);
     }
   }
 

@@ -44,8 +44,10 @@ export interface HttpResponse extends ChannelResponse {
   /**
    * Why the response has ended, if the client itself gave up the connection. Otherwise
    * undefined.
+   *
+   * @param options has the `cause`, if reading the response has failed
    */
-  interruption(): KubeError | undefined;
+  interruption(options?: ErrorOptions): KubeError | undefined;
 }
 
 export interface HttpConnectionOptions {
@@ -149,7 +151,9 @@ export class HttpConnection {
       return await work(timeout.signal);
     } catch (error) {
       if (!timeout.signal.aborted) throw toKubeError(error, this.server);
-      throw this.#noResponse("Timeout", `no response within ${timeoutMs / 1000} s`);
+      throw this.#noResponse("Timeout", `no response within ${timeoutMs / 1000} s`, {
+        cause: error,
+      });
     } finally {
       timer.cancel();
     }
@@ -170,8 +174,9 @@ export class HttpConnection {
         const length = body === undefined ? {} : { "content-length": `${Buffer.byteLength(body)}` };
         const headers = { ...this.#headers, ...request.headers, ...length };
         const response = await connection.channel.send({ ...request, headers, signal });
-        const interruption = (): KubeError | undefined =>
-          connection.end && this.#noResponse(connection.end, "the connection was replaced");
+        const interruption = (options?: ErrorOptions): KubeError | undefined =>
+          connection.end &&
+          this.#noResponse(connection.end, "the connection was replaced", options);
         return { ...response, interruption };
       }
     }
@@ -192,8 +197,9 @@ export class HttpConnection {
     return this.#links[index];
   }
 
-  #noResponse(reason: string, why: string): KubeError {
-    return new KubeError({ code: 0, reason, message: `${describeServer(this.server)}: ${why}` });
+  #noResponse(reason: string, why: string, options?: ErrorOptions): KubeError {
+    const message = `${describeServer(this.server)}: ${why}`;
+    return new KubeError({ code: 0, reason, message, ...options });
   }
 
   async #refreshCredentials(): Promise<void> {
@@ -206,6 +212,7 @@ export class HttpConnection {
         code: 0,
         reason: "Unreachable",
         message: `no credentials for the API server: ${describeFailure(error)}`,
+        cause: error,
       });
     }
   }
@@ -282,6 +289,7 @@ export function toKubeError(error: unknown, server: string | undefined): KubeErr
     code: 0,
     reason: "Unreachable",
     message: `${describeServer(server)}: ${describeFailure(error)}`,
+    cause: error,
   });
 }
 

@@ -130,10 +130,12 @@ export class Http2Channel implements Channel {
 
   #whyClosed(stream: ClientHttp2Stream, failure: Error | undefined): Error {
     const message = failure?.message ?? "the connection ended before the response";
+    const options = failure && { cause: failure };
     if (stream.rstCode === http2.constants.NGHTTP2_REFUSED_STREAM) {
-      return new RefusedStream(message);
+      return new RefusedStream(message, options);
     }
-    return this.#hasEnded ? this.#lost(new StaleConnection(message)) : new Error(message);
+    if (this.#hasEnded) return this.#lost(new StaleConnection(message, options));
+    return new Error(message, options);
   }
 
   /**

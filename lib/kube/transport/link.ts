@@ -255,7 +255,7 @@ export class Link {
       if (this.#current !== undefined) await pingOrClose(channel, signal);
       return channel;
     } catch (error) {
-      throw signal.aborted ? new DialTimeout() : error;
+      throw signal.aborted ? new DialTimeout("the dial was aborted", { cause: error }) : error;
     } finally {
       timer.cancel();
       ended.removeEventListener("abort", abort);

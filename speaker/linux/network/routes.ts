@@ -82,7 +82,7 @@ function sysError(
   { syscall, path }: { readonly syscall: string; readonly path: string },
 ): SysError {
   if (!(error instanceof Error) || !("code" in error)) throw error;
-  return new SysError({ code: String(error.code), syscall, detail: path });
+  return new SysError({ code: String(error.code), syscall, detail: path, cause: error });
 }
 
 /**

@@ -61,7 +61,12 @@ function addressBytes({ address, port }: IpEndpoint): {
     return { family: parsed.family, bytes: ipAddressToBytes(parsed) };
   } catch (error) {
     if (!(error instanceof AddressError)) throw error;
-    throw new SysError({ code: "EINVAL", syscall: "sockaddr", detail: error.message });
+    throw new SysError({
+      code: "EINVAL",
+      syscall: "sockaddr",
+      detail: error.message,
+      cause: error,
+    });
   }
 }
 
