@@ -20,7 +20,7 @@ describe("the pods of a node that is down", () => {
       "endpointslice.kubernetes.io/managed-by": "mesh",
     });
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual(["a1", "a2"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1", "a2"]);
     expect(await cluster.serving()).toEqual(["b1"]);
     expect(await cluster.serving("foreign")).toEqual(["a2", "b2"]);
   });
@@ -29,37 +29,37 @@ describe("the pods of a node that is down", () => {
     const cluster = clusterWith("a1", "b1");
     cluster.hasPolicy = false;
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     expect(cluster.warnings).toEqual([expect.stringContaining("ValidatingAdmissionPolicy")]);
   });
 
-  test("are marked when most nodes are up again", async () => {
+  test("are marked as not ready when most nodes are up again", async () => {
     const cluster = clusterWith("a1", "c1");
     cluster.silent.add("a").add("b");
     await cluster.report({ c: ["a", "b"] });
     expect(cluster.warnings).toContainEqual(expect.stringContaining("more than half"));
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
 
     cluster.silent.delete("b");
     await cluster.report({ b: ["a"], c: ["a"] });
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked when it stops answering the controller, too", async () => {
+  test("are marked as not ready when it stops answering the controller, too", async () => {
     const cluster = clusterWith("a1", "c1");
     await cluster.report({ b: ["a"], c: ["a"] }, 60_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     expect(cluster.warnings).toEqual([expect.stringContaining("it answers the controller")]);
 
     cluster.silent.add("a");
     await cluster.clock.advance(3_000);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked when the other replica becomes ready", async () => {
+  test("are marked as not ready when the other replica becomes ready", async () => {
     const cluster = clusterWith("a1", "b1!");
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     expect(cluster.warnings).toEqual([expect.stringMatching(/no ready pod .*: default\/web$/)]);
 
     cluster.setService("web", ["a1", "b1"]);
@@ -70,43 +70,47 @@ describe("the pods of a node that is down", () => {
   test.each([
     ["everybody, and everybody reports it", { a: ["c"], b: ["a", "c"], c: ["a", "b"] }],
     ["everybody, and nobody reports it", { b: ["a"], c: ["a", "b"] }],
-  ])("are marked although a firewall makes node c report %s", async (_, reports) => {
+  ])("are marked as not ready although a firewall makes node c report %s", async (_, reports) => {
     const cluster = clusterWith("a1", "c1");
     cluster.silent.add("a");
     await cluster.report(reports);
     expect(await cluster.serving()).toEqual(["c1"]);
   });
 
-  test("aren't marked on the word of one speaker, even if it reports all others", async () => {
+  test("aren't marked as not ready on the report of one speaker, even if it reports all others", async () => {
     const cluster = clusterWith("a1", "c1");
     cluster.silent.add("a");
     await cluster.report({ c: ["a", "b"] }, 10_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
   test.each([
-    ["aren't marked if it reports the other of two speakers, too", { a: ["b"], b: ["a"] }, []],
-    ["are marked by the other of two speakers", { a: [], b: ["a"] }, ["a1"]],
+    [
+      "aren't marked as not ready if it reports the other of two speakers, too",
+      { a: ["b"], b: ["a"] },
+      [],
+    ],
+    ["are marked as not ready by the other of two speakers", { a: [], b: ["a"] }, ["a1"]],
   ])("%s", async (_, reports, expected) => {
     const cluster = clusterWith("a1", "b1");
     cluster.client.remove(pods, { namespace: NAMESPACE, name: "c" });
     cluster.silent.add("a");
     await cluster.report(reports);
-    expect(await cluster.marked()).toEqual(expected);
+    expect(await cluster.markedNotReady()).toEqual(expected);
   });
 
-  test("are marked in a second outage, although a stale report named it all along", async () => {
+  test("are marked as not ready in a second outage, although a stale report named it all along", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.report({ gone: ["a"] });
     await cluster.powerOffA();
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] });
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked if its kubelet has reported the Node as not ready before", async () => {
+  test("are marked as not ready if its kubelet has reported the Node as not ready before", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.setNode("a", "False");
     await cluster.powerOffA();
@@ -118,18 +122,18 @@ describe("the pods of a node that is down", () => {
     expect(cluster.questions).toBe(0);
   });
 
-  test("are marked when the speakers that report it become ready", async () => {
+  test("are marked as not ready when the speakers that report it become ready", async () => {
     const cluster = clusterWith("a1", "b1");
     for (const node of "bc") cluster.setSpeaker(node, "False");
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
 
     for (const node of "bc") cluster.setSpeaker(node, "True");
     await cluster.clock.advance(3_000);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked in a second outage, although the first one ended during a pass", async () => {
+  test("are marked as not ready in a second outage, although the first one ended during a pass", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.powerOffA();
     const list = cluster.client.list.bind(cluster.client);
@@ -142,23 +146,23 @@ describe("the pods of a node that is down", () => {
     slow.mockRestore();
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] }, 10_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
 
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked in a second outage, although it never answered the probe", async () => {
+  test("are marked as not ready in a second outage, although it never answered the probe", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.silent.add("a");
     await cluster.report({ b: ["a"], c: ["a", "b"] });
     cluster.setService("web", ["a1", "b1"]);
     await cluster.report({ b: [] });
     await cluster.report({ b: ["a"] });
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked after the API server has failed for a while", async () => {
+  test("are marked as not ready after the API server has failed for a while", async () => {
     const cluster = clusterWith("a1", "b1");
     const error = new KubeError({ code: 500, reason: "InternalError", message: "no leader" });
     cluster.client.failNext({ verb: "patch", plural: "pods", times: 3, error });
@@ -168,13 +172,13 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
-  test("aren't marked again after a live kubelet has reverted the mark", async () => {
+  test("aren't marked as not ready again after a live kubelet has made them ready", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.start();
     await cluster.powerOffA();
     cluster.setService("web", ["a1", "b1"]);
     await cluster.report({ b: ["a", "x"] }, 10_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     expect(cluster.warnings).toContainEqual(expect.stringContaining("its kubelet still runs"));
   });
 
@@ -184,7 +188,7 @@ describe("the pods of a node that is down", () => {
     Object.assign(slice.endpoints?.[0] ?? {}, { nodeName: "a" });
     cluster.client.put(endpointSlices, slice);
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
   test("leave and return soon, although another namespace forges many endpoints", async () => {
@@ -220,7 +224,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
-  test("are marked although many pods before them must stay ready", async () => {
+  test("are marked as not ready although many pods before them must stay ready", async () => {
     const cluster = new Cluster();
     const names = Array.from({ length: 120 }, (_, index) => `a${index}`);
     for (const name of names.slice(0, -1)) cluster.owners.set(name, ownedBy("StatefulSet"));
@@ -228,10 +232,10 @@ describe("the pods of a node that is down", () => {
     cluster.start();
     await cluster.powerOffA();
     await cluster.clock.advance(2_000);
-    expect(await cluster.marked()).toEqual(["a119"]);
+    expect(await cluster.markedNotReady()).toEqual(["a119"]);
   });
 
-  test("are marked although a slice in another namespace calls them not ready", async () => {
+  test("are marked as not ready although a slice in another namespace calls them not ready", async () => {
     const cluster = clusterWith("a1", "b1!");
     const slice = await cluster.client.get(endpointSlices, { namespace: "default", name: "web" });
     cluster.client.put(endpointSlices, {
@@ -242,17 +246,20 @@ describe("the pods of a node that is down", () => {
     await cluster.powerOffA();
     cluster.setService("web", ["a1", "b1"]);
     await cluster.clock.advance(2_000);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 });
 
 describe("a pod on a node that is down", () => {
-  async function isMarked(cluster: Cluster, metadata: Partial<ObjectMeta>): Promise<boolean> {
+  async function isMarkedNotReady(
+    cluster: Cluster,
+    metadata: Partial<ObjectMeta>,
+  ): Promise<boolean> {
     cluster.owners.set("a-x7k2p", metadata);
     cluster.setService("web", ["a-x7k2p", "a2", "b1"]);
     cluster.start();
     await cluster.powerOffA();
-    const marked = await cluster.marked();
+    const marked = await cluster.markedNotReady();
     expect(marked).toContain("a2");
     return marked.includes("a-x7k2p");
   }
@@ -264,7 +271,7 @@ describe("a pod on a node that is down", () => {
     ["a DaemonSet that is gone", ownedBy("DaemonSet")],
   ])("stays ready if it has %s, and is read only once", async (_, metadata) => {
     const cluster = new Cluster();
-    expect(await isMarked(cluster, metadata)).toBe(false);
+    expect(await isMarkedNotReady(cluster, metadata)).toBe(false);
     expect(cluster.warnings).toEqual([expect.stringContaining("belong to no ReplicaSet")]);
     const get = vi.spyOn(cluster.client, "get");
     await cluster.clock.advance(10_000);
@@ -295,12 +302,12 @@ describe("a pod on a node that is down", () => {
     if (isHidden) cluster.client.failNext({ verb: "get", plural: "daemonsets", times: 99, error });
     const owner = ownedBy("DaemonSet", { uid: metadata.uid ?? "" });
     const labels = { "pod-template-generation": pod };
-    expect(await isMarked(cluster, { ...owner, labels })).toBe(expected);
+    expect(await isMarkedNotReady(cluster, { ...owner, labels })).toBe(expected);
   });
 });
 
 describe("a node that doesn't answer", () => {
-  test("gets no marks and causes no requests if no speaker has heard it", async () => {
+  test("keeps its pods ready and causes no requests if no speaker has heard it", async () => {
     const cluster = clusterWith("a1", "b1");
     await settle();
     const requests = cluster.client.calls.length;
@@ -320,14 +327,14 @@ describe("a node that doesn't answer", () => {
       b: ["a", neverHeard("c")],
       c: [neverHeard("a"), neverHeard("b")],
     });
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
   test("is down although one speaker has restarted", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.silent.add("a");
     await cluster.report({ b: ["a"], c: [neverHeard("a")] });
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
   test("is down although a renewal of its Lease arrives late", async () => {
@@ -336,7 +343,7 @@ describe("a node that doesn't answer", () => {
     await cluster.clock.advance(7_000);
     cluster.renewLease("a");
     await cluster.clock.advance(40_000);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
   test("causes no endless polling if it stays Ready, and its Lease proves nothing", async () => {
@@ -359,7 +366,7 @@ describe("a node that doesn't answer", () => {
     expect(await cluster.laterRequests()).toBeLessThan(30);
   });
 
-  test("is marked without waiting for its Lease", async () => {
+  test("has its pods marked as not ready without waiting for its Lease", async () => {
     const cluster = clusterWith("a1", "b1");
     const get = cluster.client.get.bind(cluster.client);
     vi.spyOn(cluster.client, "get").mockImplementation(async (type, ...rest) => {
@@ -375,7 +382,7 @@ describe("a node that doesn't answer", () => {
     await cluster.report({ a: ["b", "c"] }, 0);
     cluster.silent.add("a");
     await cluster.report({ b: ["a"], c: ["a"] });
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
     await cluster.runKubelets(30);
     expect(await cluster.serving()).toEqual(["a1", "b1"]);
     expect(JSON.stringify(cluster.notes)).toContain("only unreachable");
@@ -383,11 +390,11 @@ describe("a node that doesn't answer", () => {
 
     await cluster.report({ b: [] });
     await cluster.report({ b: [neverHeard("a")] }, 10_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
 
     cluster.since = "2026-01-02T00:00:00Z";
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
   test("stays unreachable when the controller's pods are replaced", async () => {
@@ -414,19 +421,19 @@ describe("a node that doesn't answer", () => {
   });
 });
 
-describe("a mark", () => {
-  test("ends when its Service has no survivor, and returns when it has one", async () => {
+describe("the condition NodeDown of a pod", () => {
+  test("ends when its Service has no other ready pod, and returns when it has one", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.start();
     await cluster.powerOffA();
     await cluster.setReady("b1", false);
-    expect([await cluster.marked(), await cluster.serving()]).toEqual([[], ["a1"]]);
+    expect([await cluster.markedNotReady(), await cluster.serving()]).toEqual([[], ["a1"]]);
     expect(JSON.stringify(cluster.notes)).toContain("can't do without");
     await cluster.setReady("b1", true);
-    expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1"], ["b1"]]);
+    expect([await cluster.markedNotReady(), await cluster.serving()]).toEqual([["a1"], ["b1"]]);
   });
 
-  test("ends when the survivor's node goes down too", async () => {
+  test("ends when the other pod's node goes down too", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.powerOffA();
     cluster.silent.add("b");
@@ -434,12 +441,12 @@ describe("a mark", () => {
     expect(await cluster.serving()).toEqual(["a1", "b1"]);
   });
 
-  test("stays without a survivor if the Node isn't ready", async () => {
+  test("stays without another ready pod if the Node isn't ready", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.powerOffA();
     cluster.setNode("a", "Unknown");
     await cluster.setReady("b1", false);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
   test("returns after the node has answered for a moment that the speakers missed", async () => {
@@ -462,7 +469,7 @@ describe("a mark", () => {
       expect(await cluster.serving()).toEqual(["b1"]);
       cluster.silent.clear();
       await cluster.report({ b: [], c: [] }, 300);
-      expect(await cluster.marked()).toEqual([]);
+      expect(await cluster.markedNotReady()).toEqual([]);
       expect(await cluster.serving()).toEqual(["a1", "b1"]);
     }
     await cluster.clock.advance(2_000);
@@ -474,10 +481,13 @@ describe("a mark", () => {
     cluster.setService("web", ["a1", "b1"], {});
     cluster.start();
     await cluster.powerOffA();
-    expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1"], ["a1", "b1"]]);
+    expect([await cluster.markedNotReady(), await cluster.serving()]).toEqual([
+      ["a1"],
+      ["a1", "b1"],
+    ]);
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] }, 300);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
   test("is taken back by another replica", async () => {
@@ -511,7 +521,7 @@ describe("a mark", () => {
     await change(cluster);
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] }, 10_000);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 

@@ -20,31 +20,31 @@ async function probe(delays: Record<string, number>, suspect: Node): Promise<str
     if (delay !== undefined) clock.after(delay, onAnswer);
   };
   const result = silentNodes(
-    { suspects: [suspect], controls: [nodeAt("control")] },
+    { suspects: [suspect], comparisonNodes: [nodeAt("comparison")] },
     { clock, tcpProbe },
   );
   await clock.advance(2_000);
   const silent = await result;
-  if (silent === undefined) return "inconclusive";
+  if (silent === undefined) return "unknown";
   return silent.has("node") ? "silent" : "answered";
 }
 
 describe("the probe of a kubelet", () => {
   test.each([
-    ["silent", { control: 1 }],
-    ["silent", { control: 1, "192.0.2.1": 302 }],
+    ["silent", { comparison: 1 }],
+    ["silent", { comparison: 1, "192.0.2.1": 302 }],
     ["answered", { "192.0.2.1": 1 }],
-    ["answered", { control: 1, "2001:db8::1": 299 }],
-    ["answered", { control: 999, "192.0.2.1": 1_100 }],
-    ["inconclusive", {}],
-    ["inconclusive", { control: 1_050 }],
+    ["answered", { comparison: 1, "2001:db8::1": 299 }],
+    ["answered", { comparison: 999, "192.0.2.1": 1_100 }],
+    ["unknown", {}],
+    ["unknown", { comparison: 1_050 }],
   ])("is %s with the answers %o", async (expected, delays) => {
     expect(await probe(delays, nodeAt("192.0.2.1", "2001:db8::1"))).toBe(expected);
   });
 
   test.each([
     ["another suspect answers at once", { a: 2, b: 0 }, []],
-    ["they go to the node for comparison", { control: 2 }, ["a", "b"]],
+    ["they go to the node for comparison", { comparison: 2 }, ["a", "b"]],
   ])("outlasts two lost packets if %s", async (_, losses, expected) => {
     const clock = new FakeClock();
     const toLose = new Map(Object.entries(losses));
@@ -55,14 +55,17 @@ describe("the probe of a kubelet", () => {
     };
 
     const suspects = ["a", "b"].map((name) => ({ ...nodeAt(name), metadata: { name } }));
-    const silent = silentNodes({ suspects, controls: [nodeAt("control")] }, { clock, tcpProbe });
+    const silent = silentNodes(
+      { suspects, comparisonNodes: [nodeAt("comparison")] },
+      { clock, tcpProbe },
+    );
     await clock.advance(2_000);
     expect(await silent).toEqual(new Set(expected));
   });
 
-  test("is inconclusive for a Node without an address", async () => {
-    expect(await probe({ control: 1 }, nodeAt())).toBe("inconclusive");
-    expect(await probe({ control: 1 }, { metadata: { name: "node" } })).toBe("inconclusive");
+  test("gives no result for a Node without an address", async () => {
+    expect(await probe({ comparison: 1 }, nodeAt())).toBe("unknown");
+    expect(await probe({ comparison: 1 }, { metadata: { name: "node" } })).toBe("unknown");
   });
 
   test.each([
@@ -76,7 +79,7 @@ describe("the probe of a kubelet", () => {
       Object.assign(node.status ?? {}, { daemonEndpoints: { kubeletEndpoint: { Port } } });
       const clock = new FakeClock();
       const tcpProbe = vi.fn<TcpProbe>((_target, _signal, onAnswer) => onAnswer());
-      void silentNodes({ suspects: [node], controls: [] }, { clock, tcpProbe });
+      void silentNodes({ suspects: [node], comparisonNodes: [] }, { clock, tcpProbe });
       await clock.advance(100);
       expect(tcpProbe.mock.calls.map(([target, { aborted }]) => ({ ...target, aborted }))).toEqual([
         { host: "192.0.2.1", port, aborted: true },

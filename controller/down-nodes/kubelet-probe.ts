@@ -11,8 +11,11 @@ import { familyOf } from "../../lib/net/ip-address.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 
 const DEFAULT_KUBELET_PORT = 10_250;
-/** Number of nodes that are probed for comparison. */
-export const CONTROL_NODES = 3;
+/**
+ * Number of nodes that are probed for comparison. They are believed to be up, so an answer from one
+ * of them shows that the controller's probes get through.
+ */
+export const COMPARISON_NODES = 3;
 /** Time for a kubelet to accept a connection, and to complete its handshake (milliseconds). */
 const ACCEPT_MS = 3_000;
 /**
@@ -23,7 +26,7 @@ const ROUND_MS = 100;
 /** Rounds that a suspect must miss, counted from the first round in which another node answers. */
 const SILENT_ROUNDS = 3;
 /** Longest wait for an answer of any node, in rounds. */
-const CONTROL_ROUNDS = 10;
+const FIRST_ANSWER_ROUNDS = 10;
 /** Errors from the other host, or from a firewall on either side. The sender is unknown. */
 const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EACCES"]);
 
@@ -65,13 +68,14 @@ export const acceptsQuietly: Accepts = (target) =>
   });
 
 /**
- * Probes the suspects, and for comparison the control nodes, which are believed to be up.
+ * Probes the suspects, which speakers report as down, and for comparison some nodes that are
+ * believed to be up.
  *
  * @returns the names of the suspects that didn't answer. Undefined if no node answered: then a
  *   NetworkPolicy or a firewall may drop the probes.
  */
 export async function silentNodes(
-  { suspects, controls }: Readonly<Record<"suspects" | "controls", readonly Node[]>>,
+  { suspects, comparisonNodes }: Readonly<Record<"suspects" | "comparisonNodes", readonly Node[]>>,
   { clock, tcpProbe }: { readonly clock: Clock; readonly tcpProbe: TcpProbe },
 ): Promise<ReadonlySet<string> | undefined> {
   const abort = new AbortController();
@@ -81,8 +85,8 @@ export async function silentNodes(
     suspects.filter((node) => !answered.has(node) && targetsOf(node).length > 0);
   let missed = 0;
   for (let round = 0; missed < SILENT_ROUNDS && waiting().length > 0; round++) {
-    if (answered.size === 0 && round === CONTROL_ROUNDS) break;
-    for (const node of [...waiting(), ...(answered.size === 0 ? controls : [])]) {
+    if (answered.size === 0 && round === FIRST_ANSWER_ROUNDS) break;
+    for (const node of [...waiting(), ...(answered.size === 0 ? comparisonNodes : [])]) {
       for (const target of targetsOf(node)) {
         tcpProbe(target, abort.signal, () => answered.add(node));
       }

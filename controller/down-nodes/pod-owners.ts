@@ -1,11 +1,12 @@
 /**
- * Which owners tolerate a false mark. The mark can be taken back, but not what other controllers do
- * about it: a DaemonSet deletes an outdated pod as soon as it isn't ready, and a database's
- * operator promotes a replica. So this is an allow list.
+ * Which owners tolerate that their pod is marked as not ready by mistake. Herald can make the pod
+ * ready again, but can't undo what other controllers have done meanwhile: a DaemonSet deletes an
+ * outdated pod as soon as it isn't ready, and a database's operator promotes a replica. So this is
+ * an allow list.
  */
 import { isForbidden, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import { type DaemonSet, daemonSets, namespacedNameOf, type Pod } from "../../lib/kube/objects.ts";
-import type { PodOnNode } from "./pods-to-mark.ts";
+import type { PodOnNode } from "./pod-selection.ts";
 
 /**
  * The keys of a DaemonSet's annotation and a pod's label, whose values are equal if the pod is up
@@ -33,7 +34,7 @@ export class PodOwners {
   prefetch({ namespace, name }: PodOnNode): void {
     const owner = GENERATED_NAME.exec(name)?.[1];
     if (owner === undefined || REPLICA_SET_NAME.test(owner)) return;
-    // The promise is cached, so `allowMark` gets the error if it needs this DaemonSet.
+    // The promise is cached, so `allowMarkingNotReady` gets the error if it needs this DaemonSet.
     this.#read(namespace, owner).catch(() => undefined);
   }
 
@@ -42,7 +43,7 @@ export class PodOwners {
    *
    * @throws KubeError
    */
-  async allowMark(pod: Pod): Promise<boolean> {
+  async allowMarkingNotReady(pod: Pod): Promise<boolean> {
     const { namespace } = namespacedNameOf(pod.metadata);
     const { ownerReferences = [] } = pod.metadata;
     const owner = ownerReferences.find(({ controller }) => controller === true);

@@ -1,6 +1,7 @@
 /**
- * After any history, a new controller neither adds nor removes a mark. There is one intended
- * exception: it marks a pod again whose kubelet has reverted a mark in the same outage.
+ * After any history, a new controller changes the readiness of no pod. There is one intended
+ * exception: it marks a pod as not ready again that a live kubelet has made ready in the same
+ * outage.
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -29,7 +30,7 @@ const EVENTS: Record<string, (cluster: Cluster, node: string, isOn: boolean) => 
   reboot: (cluster, node) => cluster.processes.set(node, "second"),
   node: (cluster, node, isOn) => cluster.setNode(node, isOn ? "True" : "Unknown"),
   speaker: (cluster, node, isOn) => cluster.setSpeaker(node, isOn ? "True" : "False"),
-  survivor: (cluster, _, isOn) => cluster.setReady("c1", isOn),
+  podElsewhere: (cluster, _, isOn) => cluster.setReady("c1", isOn),
   affinity: ({ client }, _, isOn) =>
     client.put(services, {
       metadata: { namespace: "default", name: "web" },
@@ -51,7 +52,10 @@ const history = fc
 
 async function assertLikeRestart(steps: readonly Step[]): Promise<void> {
   const cluster = new Cluster(NODES.join(""));
-  const state = async (): Promise<unknown> => [await cluster.marked(), await cluster.serving()];
+  const state = async (): Promise<unknown> => [
+    await cluster.markedNotReady(),
+    await cluster.serving(),
+  ];
   cluster.setService("web", PODS);
   const stop = cluster.start();
   await report(cluster, NODES);
@@ -72,6 +76,6 @@ async function assertLikeRestart(steps: readonly Step[]): Promise<void> {
   await stopNext();
 }
 
-test("marks and EndpointSlices are as after a restart", async () => {
+test("pods and EndpointSlices are as after a restart", async () => {
   await fc.assert(fc.asyncProperty(history, assertLikeRestart), histories(100));
 });

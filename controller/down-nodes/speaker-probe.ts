@@ -40,7 +40,7 @@ export const askByHttp: AskSpeaker = (host, { port, scheme }, clock) =>
     });
     request.on("socket", (socket) => {
       const giveUp = (): void => void (socket.connecting && request.destroy());
-      // After a stall of this process, the event loop first gets a turn to notice the connection.
+      // After a stall of this process, let the event loop run once, to notice the connection.
       clock.after(CONNECT_MS, () => clock.after(1, giveUp));
     });
     request.on("response", (response) => {

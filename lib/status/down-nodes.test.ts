@@ -24,9 +24,9 @@ function verdicts(ready: string, reports: readonly Report[]): string {
 
 describe("the vote on which nodes are down", () => {
   test.each([
-    ["both survivors of three agree", "abc", ["a:c", "b:c"], "c"],
-    ["the only survivor of two reports", "ab", ["a:b"], "b"],
-    ["the only survivor of three reports", "abc", ["a:bc", "b:c"], "bc"],
+    ["both remaining nodes of three agree", "abc", ["a:c", "b:c"], "c"],
+    ["the last node of two reports", "ab", ["a:b"], "b"],
+    ["the last node of three reports", "abc", ["a:bc", "b:c"], "bc"],
     ["three observers of many agree", "abcdefghijkl", ["a:l", "b:l", "c:l"], "l"],
     ["Kubernetes has noticed too", "ab", ["a:c", "b:c"], "c"],
     [
@@ -51,7 +51,7 @@ describe("the vote on which nodes are down", () => {
     expect(verdicts(ready, reportsOf(statusesOf(reports), []))).toBe(expected);
   });
 
-  test("calls a node unreachable when its Lease has refuted all reports about this silence", () => {
+  test("calls a node unreachable when its kubelet was alive during all reports of this silence", () => {
     const statuses = statusesOf(["a:c", "b:c"]);
     const [first, second] = ["a", "b"].map((reporter) => ({ node: "c", reporter, since }));
     expect.assert(first && second);

@@ -3,7 +3,7 @@
  * and Kubernetes only after 50 seconds. docs/contributing/down-nodes.md explains the vote.
  *
  * Silence alone doesn't show that a node is down: it can also be unreachable, such as a node at
- * another site. So every report is a vote, but at least one must be conclusive.
+ * another site. So every report is a vote, but at least one must indicate a failure.
  */
 import type { CustomResource } from "../kube/objects.ts";
 import { CONTROLLER_STATE } from "./contested-services.ts";
@@ -12,7 +12,7 @@ import { speakerStatusOf } from "./speaker-status.ts";
 /** This many votes are always enough. In a large cluster, only a few speakers observe each node. */
 const ENOUGH_VOTES = 3;
 /** Most entries of `refutedReports` in the controller's ConfigurationState. */
-export const MAX_REFUTED_REPORTS = 1_000;
+export const MAX_REPORTS_WITH_LIVE_KUBELET = 1_000;
 
 /** By name of the node: when it stopped answering (RFC 3339). */
 export type DownNodes = ReadonlyMap<string, string>;
@@ -26,8 +26,11 @@ export interface ReportId {
 }
 
 export interface Report extends ReportId {
-  /** The reporter has heard the node before, and the node's Lease hasn't refuted the report. */
-  readonly isConclusive: boolean;
+  /**
+   * Whether the report suggests that the node has failed, and isn't only unreachable: the reporter
+   * has heard the node before, and the node's kubelet hasn't been seen to keep renewing its Lease.
+   */
+  readonly indicatesFailure: boolean;
 }
 
 export function keyOfReport({ node, reporter, since }: ReportId): string {
@@ -35,7 +38,7 @@ export function keyOfReport({ node, reporter, since }: ReportId): string {
 }
 
 /** The reports about nodes whose kubelet has kept renewing its Lease, according to a controller. */
-export function refutedReportsOf(states: readonly CustomResource[]): readonly ReportId[] {
+export function reportsWithLiveKubeletOf(states: readonly CustomResource[]): readonly ReportId[] {
   const state = states.find(({ metadata }) => metadata.name === CONTROLLER_STATE);
   // The CRD's schema guarantees the shape.
   return (state?.status as { refutedReports?: ReportId[] } | undefined)?.refutedReports ?? [];
@@ -44,25 +47,25 @@ export function refutedReportsOf(states: readonly CustomResource[]): readonly Re
 /** The reports in these SpeakerStatuses, at most one for each speaker and node. */
 export function reportsOf(
   statuses: readonly CustomResource[],
-  refuted: readonly ReportId[],
+  withLiveKubelet: readonly ReportId[],
 ): Report[] {
-  const refutedKeys = new Set(refuted.map(keyOfReport));
+  const liveKubeletKeys = new Set(withLiveKubelet.map(keyOfReport));
   return statuses.flatMap((object) => {
     const { downNodes = [] } = speakerStatusOf(object);
     const distinct = new Map(downNodes.map((entry) => [entry.node, entry]));
     return Array.from(distinct.values(), ({ node, since, neverHeard = false }) => {
       const id = { node, since, reporter: object.metadata.name };
-      return { ...id, isConclusive: !neverHeard && !refutedKeys.has(keyOfReport(id)) };
+      return { ...id, indicatesFailure: !neverHeard && !liveKubeletKeys.has(keyOfReport(id)) };
     });
   });
 }
 
-/** The nodes that a quorum of the voters report, with at least one conclusive report. */
+/** The nodes that a quorum of the voters report, if at least one report indicates a failure. */
 export function countVotes(reports: readonly Report[], voters: ReadonlySet<string>): DownNodes {
   const down = new Map<string, string>();
   for (const [node, votes] of votesByNode(reports, voters)) {
     const [first] = votes
-      .filter(({ isConclusive }) => isConclusive)
+      .filter(({ indicatesFailure }) => indicatesFailure)
       .toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
     if (first !== undefined && votes.length >= quorumOf(voters.size)) down.set(node, first.since);
   }
@@ -83,7 +86,7 @@ export function downNodesOf(reports: readonly Report[], ready: ReadonlySet<strin
   return countVotes(reports, new Set(byCount.get(Math.min(...byCount.keys()))));
 }
 
-/** The nodes that most other ready speakers report, but none of them conclusively. */
+/** The nodes that most other ready speakers report, if no report indicates a failure. */
 export function unreachableNodesOf(
   reports: readonly Report[],
   ready: ReadonlySet<string>,
@@ -91,8 +94,8 @@ export function unreachableNodesOf(
   const unreachable = new Set<string>();
   for (const [node, votes] of votesByNode(reports, ready)) {
     const others = ready.size - Number(ready.has(node));
-    const isConclusive = votes.some((vote) => vote.isConclusive);
-    if (!isConclusive && votes.length >= quorumOf(others)) unreachable.add(node);
+    const indicatesFailure = votes.some((vote) => vote.indicatesFailure);
+    if (!indicatesFailure && votes.length >= quorumOf(others)) unreachable.add(node);
   }
   return unreachable;
 }

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { markMessage, markOf, wasUnmarked } from "../../controller/down-nodes/pod-marks.ts";
+import {
+  nodeDownMessage,
+  nodeDownMessageOf,
+  wasMarkedReadyAgain,
+} from "../../controller/down-nodes/pod-readiness.ts";
 import { originOf } from "../../controller/reconcile/assignment-condition.ts";
 import { formerPool } from "../../lib/config/annotations.ts";
 import { VALID } from "../../lib/config/check-each.ts";
@@ -7,9 +11,9 @@ import { wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 import type { CustomResource, Pod, Service } from "../../lib/kube/objects.ts";
 import type { ContestedService } from "../../lib/status/contested-services.ts";
 import { controllerSettingsOf } from "../../lib/status/controller-settings.ts";
-import { keyOfReport, refutedReportsOf } from "../../lib/status/down-nodes.ts";
-import { markingObstaclesOf } from "../../lib/status/marking-obstacles.ts";
+import { keyOfReport, reportsWithLiveKubeletOf } from "../../lib/status/down-nodes.ts";
 import { leaderStatus, routeStatus, sessionStatus } from "../../lib/status/parse-statuses.ts";
+import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
 import { type SpeakerStatus, speakerStatusOf } from "../../lib/status/speaker-status.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
 import { readSamples } from "./samples.ts";
@@ -125,10 +129,10 @@ test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
     loadBalancerClass,
     chartWarnings: "A warning",
   });
-  expect(refutedReportsOf([state]).map(keyOfReport)).toEqual([
+  expect(reportsWithLiveKubeletOf([state]).map(keyOfReport)).toEqual([
     keyOfReport({ node: "node2", reporter: "node1", since }),
   ]);
-  expect([...markingObstaclesOf([state])]).toEqual([
+  expect([...slowRecoveryCausesOf([state])]).toEqual([
     ["controller-x7k2p", { message: "A cause", nextStep: "A step" }],
   ]);
   expect(state.status).toMatchObject({ contestedServices: [contested] });
@@ -142,6 +146,6 @@ test("recognizes the addresses that 0.1.0 has assigned", () => {
 });
 
 test("recognizes the marks of 0.1.0, so that it can take them back", () => {
-  expect(markOf(markedPod)).toBe(markMessage("node2", "abc"));
-  expect(wasUnmarked(unmarkedPod)).toBe(true);
+  expect(nodeDownMessageOf(markedPod)).toBe(nodeDownMessage("node2", "abc"));
+  expect(wasMarkedReadyAgain(unmarkedPod)).toBe(true);
 });

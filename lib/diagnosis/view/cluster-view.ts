@@ -12,7 +12,7 @@ import { controllerSettingsOf } from "../../status/controller-settings.ts";
 import {
   type DownNodes,
   downNodesOf,
-  refutedReportsOf,
+  reportsWithLiveKubeletOf,
   reportsOf,
   unreachableNodesOf,
 } from "../../status/down-nodes.ts";
@@ -130,8 +130,8 @@ function livenessOf(
   Pick<ClusterView, "downNodes" | "unreachableNodes"> {
   const controller = controllerSettingsOf(snapshot.configurationStates);
   const speakers = speakersOf(snapshot.pods, snapshot.speakerStatuses, controller);
-  const refuted = refutedReportsOf(snapshot.configurationStates);
-  const reports = reportsOf(snapshot.speakerStatuses, refuted);
+  const withLiveKubelet = reportsWithLiveKubeletOf(snapshot.configurationStates);
+  const reports = reportsOf(snapshot.speakerStatuses, withLiveKubelet);
   const voted = downNodesOf(reports, speakers.ready);
   const names = new Set(snapshot.nodes.map(({ metadata }) => metadata.name));
   const downNodes = new Map([...voted].filter(([node]) => names.has(node)));

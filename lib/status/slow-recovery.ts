@@ -1,26 +1,29 @@
-/** What would keep a controller from marking the pods of a node that goes down. */
+/**
+ * What would keep a controller from marking the pods of a failed node as not ready. Each replica
+ * publishes its cause in `status.markingObstacles` of the controller's ConfigurationState.
+ */
 import type { CustomResource } from "../kube/objects.ts";
 import { CONTROLLER_STATE } from "./contested-services.ts";
 import { fieldsOf, textOf } from "./parse-statuses.ts";
 
 /** The cause, and what to do about it, in whole sentences. */
-export interface MarkingObstacle {
+export interface SlowRecoveryCause {
   readonly message: string;
   readonly nextStep: string;
 }
 
-/** What each obstacle means for users. */
+/** What each cause means for users. */
 export const SLOW_RECOVERY =
   "If a node fails, its pods may stay in their Services for about 50 seconds.";
 
 /**
- * By name of the controller's pod, which may be gone.
+ * The published causes of a slow recovery, by name of the controller's pod, which may be gone.
  *
  * @param states all ConfigurationStates
  */
-export function markingObstaclesOf(
+export function slowRecoveryCausesOf(
   states: readonly CustomResource[],
-): ReadonlyMap<string, MarkingObstacle> {
+): ReadonlyMap<string, SlowRecoveryCause> {
   const state = states.find(({ metadata }) => metadata.name === CONTROLLER_STATE);
   const entries = Object.entries(fieldsOf(fieldsOf(state?.status)["markingObstacles"]));
   return new Map(

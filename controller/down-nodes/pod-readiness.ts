@@ -1,7 +1,7 @@
 /**
- * To mark a pod is to set its condition Ready to False. Kubernetes does the same, but only 50
- * seconds after the node went down. If the node is alive, its kubelet undoes the mark within 10
- * seconds.
+ * Reads and writes the condition Ready of pods. To mark a pod as not ready is to set that condition
+ * to False. Kubernetes does the same (`MarkPodsNotReady`), but only 50 seconds after the node went
+ * down. If the node is alive, its kubelet makes the pod ready again within 10 seconds.
  *
  * The chart's policy, templates/controller/pod-policy.yaml, allows only the changes made here.
  */
@@ -14,15 +14,15 @@ import {
 } from "../../lib/kube/client.ts";
 import { namespacedNameOf, type Pod, pods } from "../../lib/kube/objects.ts";
 import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
-import type { PodOnNode } from "./pods-to-mark.ts";
+import type { PodOnNode } from "./pod-selection.ts";
 
 /** The reason of the condition, and of the event. */
 export const NODE_DOWN = "NodeDown";
 /**
- * The reason of the condition after Herald has taken its mark back. A kubelet sets no reason, so
- * this one shows that Herald made the pod ready.
+ * The reason of the condition after Herald has marked the pod as ready again. A kubelet sets no
+ * reason, so this one shows that Herald made the pod ready.
  */
-const MARK_REMOVED = "NodeDownMarkRemoved";
+const MARKED_READY_AGAIN = "NodeDownMarkRemoved";
 
 /**
  * How many pods are handled at the same time. Without a limit, each write would wait for all
@@ -30,18 +30,18 @@ const MARK_REMOVED = "NodeDownMarkRemoved";
  */
 const CONCURRENCY = 16;
 
-export interface Mark {
-  /** See `markMessage`. */
+export interface NodeDownCondition {
+  /** See `nodeDownMessage`. */
   readonly message: string;
   /** RFC 3339. */
   readonly at: string;
 }
 
 /**
- * The message of a mark. It names the speaker's process, so that any replica can take the mark back
- * when the same process answers again.
+ * The message of the condition Ready of a pod whose node is down. It names the speaker's process,
+ * so that any replica can make the pod ready again when the same process answers.
  */
-export function markMessage(node: string, processId: string | undefined): string {
+export function nodeDownMessage(node: string, processId: string | undefined): string {
   const speaker = processId === undefined ? "" : ` Its speaker was process ${processId}.`;
   return (
     `Node ${node} is down: it answers neither Herald's speakers nor its controller. ` +
@@ -75,15 +75,15 @@ export function isReady(pod: Pod): boolean {
   return isTrue(pod, "Ready");
 }
 
-/** The message of Herald's mark. Undefined if the pod has none. */
-export function markOf({ status }: Pod): string | undefined {
+/** The message with which Herald has marked the pod as not ready. Undefined if it hasn't. */
+export function nodeDownMessageOf({ status }: Pod): string | undefined {
   const ready = status?.conditions?.find(({ type }) => type === "Ready");
   return ready?.status === "False" && ready.reason === NODE_DOWN ? ready.message : undefined;
 }
 
-/** Whether the pod is ready because Herald has taken its mark back. */
-export function wasUnmarked({ status }: Pod): boolean {
-  return status?.conditions?.find(({ type }) => type === "Ready")?.reason === MARK_REMOVED;
+/** Whether the pod is ready because Herald, and not its kubelet, has marked it as ready again. */
+export function wasMarkedReadyAgain({ status }: Pod): boolean {
+  return status?.conditions?.find(({ type }) => type === "Ready")?.reason === MARKED_READY_AGAIN;
 }
 
 /** Whether the kubelet would call the pod ready, going by the rest of its status. */
@@ -93,22 +93,31 @@ export function wouldBeReady(pod: Pod): boolean {
 }
 
 /**
- * Returns false if the pod has changed since it was read.
+ * Sets the pod's condition Ready to False. Returns false if the pod has changed since it was read.
  *
  * @throws KubeError, with code 403 if the controller lacks the RBAC permission
  */
-export function markPod(client: KubeClient, pod: Pod, { message, at }: Mark): Promise<boolean> {
+export function markPodNotReady(
+  client: KubeClient,
+  pod: Pod,
+  { message, at }: NodeDownCondition,
+): Promise<boolean> {
   const condition = { status: "False", reason: NODE_DOWN, message, lastTransitionTime: at };
   return setReady(client, pod, condition);
 }
 
 /**
- * Returns false if the pod has changed since it was read.
+ * Sets the pod's condition Ready to True. Returns false if the pod has changed since it was read.
  *
  * @throws KubeError
  */
-export function unmarkPod(client: KubeClient, pod: Pod, at: string): Promise<boolean> {
-  const condition = { status: "True", reason: MARK_REMOVED, message: null, lastTransitionTime: at };
+export function markPodReadyAgain(client: KubeClient, pod: Pod, at: string): Promise<boolean> {
+  const condition = {
+    status: "True",
+    reason: MARKED_READY_AGAIN,
+    message: null,
+    lastTransitionTime: at,
+  };
   return setReady(client, pod, condition);
 }
 

@@ -3,7 +3,7 @@ import { Registry } from "@prometheus-io/client";
 import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { configurationStates, leases, pods, speakerStatuses } from "../../lib/kube/objects.ts";
-import { refutedReportsOf, type ReportId } from "../../lib/status/down-nodes.ts";
+import { reportsWithLiveKubeletOf, type ReportId } from "../../lib/status/down-nodes.ts";
 import { Cluster, clusterWith, NAMESPACE, neverHeard, STATE } from "./cluster-fake.ts";
 
 /** Each letter is a node. The controller runs on b. */
@@ -43,10 +43,10 @@ describe("the pods of a reported node", () => {
       { nodes: "ab", silent: "a", reports: { a: ["gone"], b: ["a"] } },
     ],
     [
-      "only one speaker of the lost half has reported the other half",
+      "only one speaker of the silent half has reported the other half",
       { nodes: "abcd", silent: "ad", reports: { a: ["b"], b: ["a", "d"], c: ["a", "d"] } },
     ],
-    ["exactly half of the nodes are lost", { nodes: "abcd", silent: "a", notReady: "d" }],
+    ["exactly half of the nodes aren't up", { nodes: "abcd", silent: "a", notReady: "d" }],
     [
       "it has reported the larger side",
       { silent: "a", reports: { a: ["b", "c"], b: ["a"], c: ["a"] } },
@@ -78,8 +78,8 @@ describe("the pods of a reported node", () => {
       "the third node is at another site",
       { silent: "ac", reports: { a: [neverHeard("c")], b: elsewhere, c: [neverHeard("a")] } },
     ],
-  ])("are marked if %s", async (_, given) => {
-    expect(await (await after(given)).marked()).toEqual(["a1"]);
+  ])("are marked as not ready if %s", async (_, given) => {
+    expect(await (await after(given)).markedNotReady()).toEqual(["a1"]);
   });
 
   test.each<[string, Case, RegExp]>([
@@ -113,17 +113,17 @@ describe("the pods of a reported node", () => {
     ],
   ])("stay ready if %s, and the log says so", async (_, given, why) => {
     const cluster = await after(given);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     expect(cluster.warnings.join()).toMatch(why);
   });
 
-  test("stay ready if marking is turned off, but the metric shows the node", async () => {
+  test("stay ready if marking is disabled, but the metric shows the node", async () => {
     const cluster = new Cluster();
     const registry = new Registry();
     cluster.setService("web", ["a1", "b1"]);
-    cluster.start({ marksPods: false, registry });
+    cluster.start({ marksPodsNotReady: false, registry });
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
     expect(await registry.metrics()).toContain('herald_node_down{node="a"} 1');
     await cluster.report({ b: [], c: [] });
     expect(await registry.metrics()).not.toContain("herald_node_down{");
@@ -136,7 +136,7 @@ describe("the pods of a reported node", () => {
     await cluster.report({ b: [], c: [] });
     cluster.hasPolicy = false;
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
   test("stay with their live kubelet when a speaker restarts", async () => {
@@ -145,16 +145,16 @@ describe("the pods of a reported node", () => {
     cluster.setService("web", ["a1", "b1"]);
     cluster.since = "2026-01-02T00:00:00Z";
     await cluster.report({ c: [neverHeard("a")] }, 5_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
-  test("are marked within a second of a new survivor, also in an old controller", async () => {
+  test("are marked as not ready within a second of a new ready pod, also in an old controller", async () => {
     const cluster = clusterWith("a1", "b1!");
     await cluster.clock.advance(700_000);
     await cluster.powerOffA();
     cluster.setService("web", ["a1", "b1"]);
     await cluster.clock.advance(1_000);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 });
 
@@ -173,12 +173,15 @@ describe("when a second node goes down", () => {
     return cluster;
   };
 
-  test("its pods are marked too, and each node gets its own back", async () => {
+  test("its pods are marked as not ready too, and each node gets its own back", async () => {
     const cluster = await firstOutage();
     await reportAll(cluster, ["a", "b"]);
-    expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1", "b1"], ["c1"]]);
+    expect([await cluster.markedNotReady(), await cluster.serving()]).toEqual([
+      ["a1", "b1"],
+      ["c1"],
+    ]);
     await reportAll(cluster, ["b"]);
-    expect(await cluster.marked()).toEqual(["b1", "b2"]);
+    expect(await cluster.markedNotReady()).toEqual(["b1", "b2"]);
     expect(await cluster.serving()).toEqual(["a1", "c1"]);
   });
 
@@ -190,7 +193,7 @@ describe("when a second node goes down", () => {
     expect(await cluster.serving()).toEqual(["a1", "b1", "c1"]);
   });
 
-  test("only the node that turns out to be unreachable gets its pods back", async () => {
+  test("only the node that proves to be unreachable gets its pods back", async () => {
     const cluster = await firstOutage();
     await reportAll(cluster, ["a", "b"]);
     for (let renewal = 0; renewal < 2; renewal++) {
@@ -208,7 +211,7 @@ describe("when a second node goes down", () => {
     const cluster = await firstOutage();
     cluster.hasPolicy = false;
     await reportAll(cluster, ["a", "b"]);
-    expect(await cluster.marked()).not.toContain("b1");
+    expect(await cluster.markedNotReady()).not.toContain("b1");
   });
 });
 
@@ -220,10 +223,10 @@ describe("a tenant's namespace", () => {
     const status = { downNodes: [{ node: "a", since: cluster.since }] };
     cluster.client.put(speakerStatuses, { metadata: { namespace, name: "c" }, status });
     await cluster.clock.advance(3_000);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
-  test("can neither add voters nor refute reports", async () => {
+  test("can neither add voters nor declare a kubelet alive", async () => {
     const cluster = clusterWith("a1", "b1");
     const { client, since } = cluster;
     const speaker = client.peek(pods, { namespace: NAMESPACE, name: "b" }) ?? expect.unreachable();
@@ -240,7 +243,7 @@ describe("a tenant's namespace", () => {
     });
 
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 });
 
@@ -265,7 +268,7 @@ test("the log says when pods stay ready for a new reason", async () => {
   );
 });
 
-test("each mark is counted once, and has one event", async () => {
+test("each pod marked as not ready is counted once, and has one event", async () => {
   const cluster = new Cluster();
   const registry = new Registry();
   cluster.setService("web", ["a1", "a2", "a3!", "b1", "c1"]);
@@ -297,8 +300,8 @@ test("each outage gets its own warning, which names ten Services at most", async
 });
 
 describe("a report", () => {
-  const refutedIn = ({ client }: Cluster): readonly ReportId[] =>
-    refutedReportsOf(client.peekAll(configurationStates));
+  const withLiveKubeletIn = ({ client }: Cluster): readonly ReportId[] =>
+    reportsWithLiveKubeletOf(client.peekAll(configurationStates));
 
   test("of a speaker that is gone causes no warning, and few requests", async () => {
     const cluster = clusterWith("a1", "b1");
@@ -316,21 +319,21 @@ describe("a report", () => {
     expect(cluster.warnings).toHaveLength(2);
   });
 
-  test("is refuted by the second renewal of its own node's Lease", async () => {
+  test("stops indicating a failure with the second renewal of its own node's Lease", async () => {
     const cluster = clusterWith("a1", "b1");
-    const refuted = (): string[] => refutedIn(cluster).map(({ node }) => node);
+    const withLiveKubelet = (): string[] => withLiveKubeletIn(cluster).map(({ node }) => node);
     cluster.silent.add("a");
     await cluster.report({ b: ["a", "c"], c: ["a"] });
     for (const expected of [[], ["c"], ["c"]]) {
       cluster.renewLease("c");
       await cluster.clock.advance(4_000);
-      expect([refuted(), await cluster.marked()]).toEqual([expected, ["a1"]]);
+      expect([withLiveKubelet(), await cluster.markedNotReady()]).toEqual([expected, ["a1"]]);
     }
     await cluster.runKubelets(20);
-    expect([refuted(), await cluster.marked()]).toEqual([["a", "a", "c"], []]);
+    expect([withLiveKubelet(), await cluster.markedNotReady()]).toEqual([["a", "a", "c"], []]);
   });
 
-  test("is refuted although other reports keep changing, and so is the next one", async () => {
+  test("stops indicating a failure while other reports change, and so does the next", async () => {
     const cluster = clusterWith("a1", "b1");
     for (const since of ["2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"]) {
       cluster.since = since;
@@ -339,22 +342,22 @@ describe("a report", () => {
         await cluster.report({ gone: [node] });
         await cluster.runKubelets(10);
       }
-      expect(refutedIn(cluster)).toEqual([{ node: "a", reporter: "b", since }]);
+      expect(withLiveKubeletIn(cluster)).toEqual([{ node: "a", reporter: "b", since }]);
 
       cluster.client.put(configurationStates, { metadata: STATE });
       await cluster.clock.advance(60_000);
-      expect(refutedIn(cluster)).toHaveLength(1);
+      expect(withLiveKubeletIn(cluster)).toHaveLength(1);
       await cluster.report({ b: [] });
     }
   });
 
-  test("causes few writes if another program keeps erasing its refutation", async () => {
+  test("causes few writes if another program keeps erasing that the kubelet is alive", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.report({ b: ["a"] });
     await cluster.runKubelets(20);
     let writes = 0;
-    for (let turn = 0; turn < 150; turn++) {
-      writes += refutedIn(cluster).length;
+    for (let index = 0; index < 150; index++) {
+      writes += withLiveKubeletIn(cluster).length;
       cluster.client.put(configurationStates, { metadata: STATE });
       await cluster.clock.advance(2_000);
     }
@@ -376,11 +379,11 @@ describe("a report", () => {
     cluster.client.remove(leases, { namespace: "kube-node-lease", name: "a" });
     await cluster.powerOffA();
     await cluster.clock.advance(30_000);
-    expect([await cluster.marked(), cluster.warnings]).toEqual([["a1"], []]);
+    expect([await cluster.markedNotReady(), cluster.warnings]).toEqual([["a1"], []]);
   });
 });
 
-test("a controller that has stopped leaves the marks to the next one", async () => {
+test("a controller that has stopped leaves the pods to the next one", async () => {
   const cluster = new Cluster();
   cluster.setService("web", ["a1", "b1"]);
   const stop = cluster.start();
@@ -390,11 +393,11 @@ test("a controller that has stopped leaves the marks to the next one", async () 
   expect(await cluster.laterRequests()).toBe(0);
 });
 
-test("a stale report doesn't delay the marks when a node stops answering", async () => {
+test("a stale report doesn't keep pods ready when a node stops answering", async () => {
   const cluster = await after({ silent: "", reports: { b: ["a"], c: ["a"], gone: ["b"] } });
   cluster.silent.add("a");
   await cluster.clock.advance(3_000);
-  expect(await cluster.marked()).toEqual(["a1"]);
+  expect(await cluster.markedNotReady()).toEqual(["a1"]);
   expect(cluster.warnings).toHaveLength(1);
 });
 

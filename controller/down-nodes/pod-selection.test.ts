@@ -1,6 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { type EndpointSlice, SERVICE_NAME_LABEL, type Service } from "../../lib/kube/objects.ts";
-import { fairShare, MAX_PODS, MAX_PODS_OF_NAMESPACE, podsToMark } from "./pods-to-mark.ts";
+import {
+  interleaveNamespaces,
+  MAX_PODS,
+  MAX_PODS_OF_NAMESPACE,
+  selectPodsToMarkNotReady,
+} from "./pod-selection.ts";
 import type { Announcer } from "./workloads.ts";
 
 /** Each endpoint is "pod@node". One that isn't ready ends with "!". */
@@ -24,26 +29,34 @@ function slice(key: string, ...endpoints: string[]): EndpointSlice {
 interface Options {
   /** Of the Service web. */
   readonly spec?: Service["spec"];
-  readonly lost?: string;
+  readonly nodesNotUp?: string;
   readonly announcers?: readonly Announcer[];
 }
 
 /** Each slice has a Service. */
-function select(slices: EndpointSlice[], options: Options = {}): ReturnType<typeof podsToMark> {
-  const { spec = {}, lost = "a", announcers = [] } = options;
+function select(
+  slices: EndpointSlice[],
+  options: Options = {},
+): ReturnType<typeof selectPodsToMarkNotReady> {
+  const { spec = {}, nodesNotUp = "a", announcers = [] } = options;
   const services = slices.map(({ metadata }) => ({
     metadata,
     spec: metadata.name === "web" ? spec : {},
   }));
-  return podsToMark("a", { services, slices, lost: new Set(lost), announcers });
+  return selectPodsToMarkNotReady("a", {
+    services,
+    slices,
+    nodesNotUp: new Set(nodesNotUp),
+    announcers,
+  });
 }
 
-function marked(slices: EndpointSlice[], options?: Options): string[] {
+function markedNotReady(slices: EndpointSlice[], options?: Options): string[] {
   const ready = select(slices, options).allowed.filter(({ isReady }) => isReady);
-  return fairShare(ready).map(({ name }) => name);
+  return interleaveNamespaces(ready).map(({ name }) => name);
 }
 
-describe("the pods to mark when node a is down", () => {
+describe("the pods to mark as not ready when node a is down", () => {
   test("are its endpoints, in the namespace of the slice", () => {
     expect(select([slice("web", "2@a!", "1@a", "3@b")]).allowed).toEqual([
       { namespace: "default", name: "1", uid: "uid-1", node: "a", isReady: true },
@@ -56,8 +69,8 @@ describe("the pods to mark when node a is down", () => {
     ["ignores readiness", { publishNotReadyAddresses: true }],
   ])("exclude those whose only Service %s", (_, spec) => {
     const web = slice("web", "1@a", "2@a", "3@b");
-    expect(marked([web, slice("other", "2@a", "3@b")], { spec })).toEqual(["2"]);
-    expect(select([web], { spec }).spared).toHaveLength(2);
+    expect(markedNotReady([web, slice("other", "2@a", "3@b")], { spec })).toEqual(["2"]);
+    expect(select([web], { spec }).exempt).toHaveLength(2);
   });
 
   const udp = (...ports: number[]): Service["spec"] => ({
@@ -73,7 +86,7 @@ describe("the pods to mark when node a is down", () => {
     // The port of the pods doesn't matter.
     const ports = [{ name: "dns", port: 5353, protocol: "UDP" }];
     const web = { ...slice("web", "1@a", "2@b"), ports };
-    expect(marked([slice("other", "1@a", "2@b"), web], { spec })).toEqual(expected);
+    expect(markedNotReady([slice("other", "1@a", "2@b"), web], { spec })).toEqual(expected);
   });
 
   test("exclude those with a host name in a headless Service", () => {
@@ -92,16 +105,16 @@ describe("the pods to mark when node a is down", () => {
     const announcers = [{ service: "default/web", node: "b", protocol: "layer2" }] as const;
     expect(select(slices, { spec, announcers })).toMatchObject({
       allowed: [],
-      withoutSurvivor: ["default/web"],
+      withoutReadyPodElsewhere: ["default/web"],
     });
   });
 
   test.each([
-    ["the VIP has moved to the survivor", { layer2: "b" }, ["1"]],
-    ["the survivor announces it over BGP", { bgp: "ab" }, ["1"]],
+    ["the VIP has moved to the other pod's node", { layer2: "b" }, ["1"]],
+    ["the other pod's node announces it over BGP", { bgp: "ab" }, ["1"]],
     ["the VIP hasn't moved", { layer2: "a" }, []],
-    ["only routers reach the survivor", { layer2: "a", bgp: "b" }, []],
-    ["routers don't reach the survivor", { layer2: "b", bgp: "a" }, []],
+    ["only routers reach the other pod's node", { layer2: "a", bgp: "b" }, []],
+    ["routers don't reach the other pod's node", { layer2: "b", bgp: "a" }, []],
     ["a node without a ready pod announces it", { bgp: "c" }, []],
     ["Herald doesn't announce it", {}, []],
   ])("with externalTrafficPolicy: Local, if %s", (_, nodes, expected) => {
@@ -110,35 +123,39 @@ describe("the pods to mark when node a is down", () => {
     );
     announcers.push({ service: "default/other", node: "b", protocol: "layer2" });
     const spec = { externalTrafficPolicy: "Local" } as const;
-    expect(marked([slice("web", "1@a", "2@b", "3@c!")], { spec, announcers })).toEqual(expected);
+    expect(markedNotReady([slice("web", "1@a", "2@b", "3@c!")], { spec, announcers })).toEqual(
+      expected,
+    );
   });
 
   test("never leave the Service without a ready endpoint", () => {
-    expect(marked([slice("web", "1@a", "2@a", "3@b!")])).toEqual([]);
-    expect(marked([slice("web", "1@a", "2@b")], { lost: "ab" })).toEqual([]);
-    expect(marked([slice("web", "1@a"), slice("web", "2@b")])).toEqual(["1"]);
+    expect(markedNotReady([slice("web", "1@a", "2@a", "3@b!")])).toEqual([]);
+    expect(markedNotReady([slice("web", "1@a", "2@b")], { nodesNotUp: "ab" })).toEqual([]);
+    expect(markedNotReady([slice("web", "1@a"), slice("web", "2@b")])).toEqual(["1"]);
   });
 
   test("never leave another Service without a ready endpoint", () => {
-    expect(marked([slice("web", "1@a", "2@a", "3@b"), slice("primary", "1@a")])).toEqual(["2"]);
+    expect(markedNotReady([slice("web", "1@a", "2@a", "3@b"), slice("primary", "1@a")])).toEqual([
+      "2",
+    ]);
   });
 
   test("never leave a headless Service without a DNS record", () => {
     const slices = [slice("web", "1@a"), slice("other", "1@a", "2@b")];
-    expect(marked(slices, { spec: { clusterIP: "None" } })).toEqual([]);
+    expect(markedNotReady(slices, { spec: { clusterIP: "None" } })).toEqual([]);
   });
 
   test("never leave an IP family without a ready endpoint", () => {
     const ipv6: EndpointSlice = { ...slice("web", "1@a"), addressType: "IPv6" };
-    expect(marked([slice("web", "1@a", "2@b"), ipv6])).toEqual([]);
+    expect(markedNotReady([slice("web", "1@a", "2@b"), ipv6])).toEqual([]);
   });
 
   test("never leave a port without a ready endpoint", () => {
     const tcp = { ...slice("web", "1@a", "2@b"), ports: [{ name: "tcp", port: 53 }] };
     const udp = { ...slice("web", "3@a"), ports: [{ name: "udp", port: 53 }] };
-    expect(marked([tcp, udp])).toEqual(["1"]);
+    expect(markedNotReady([tcp, udp])).toEqual(["1"]);
     const otherNumber = { ...slice("web", "4@b"), ports: [{ name: "udp", port: 5353 }] };
-    expect(marked([tcp, udp, otherNumber])).toEqual(["1", "3"]);
+    expect(markedNotReady([tcp, udp, otherNumber])).toEqual(["1", "3"]);
   });
 
   test("never leave a port without a ready endpoint in one IP family", () => {
@@ -148,12 +165,12 @@ describe("the pods to mark when node a is down", () => {
       ports: [{ name, port: 53 }],
     });
     const slices = [on("IPv6", "udp", "1@a"), on("IPv6", "tcp", "2@b"), on("IPv4", "udp", "3@b")];
-    expect(marked(slices)).toEqual([]);
+    expect(markedNotReady(slices)).toEqual([]);
   });
 
   test("exclude those in a later slice of a Service that binds its clients", () => {
     const slices = [slice("web", "2@b"), slice("web", "1@a"), slice("other", "1@a", "2@b")];
-    expect(marked(slices, { spec: { sessionAffinity: "ClientIP" } })).toEqual([]);
+    expect(markedNotReady(slices, { spec: { sessionAffinity: "ClientIP" } })).toEqual([]);
   });
 
   test.each([
@@ -163,14 +180,14 @@ describe("the pods to mark when node a is down", () => {
   ])("exclude an endpoint that refers to %j", (targetRef) => {
     const web = slice("web", "1@a", "2@b");
     Object.assign(web.endpoints?.[0] ?? {}, { targetRef });
-    expect(marked([web])).toEqual([]);
+    expect(markedNotReady([web])).toEqual([]);
   });
 
   test("are limited, however many namespaces forge endpoints", () => {
     const slices = Array.from({ length: MAX_PODS + 1 }, (_, index) =>
       slice(`tenant${index}/web`, "1@a", "2@b"),
     );
-    expect(marked(slices)).toHaveLength(MAX_PODS);
+    expect(markedNotReady(slices)).toHaveLength(MAX_PODS);
   });
 
   test("can't be protected or crowded out by another namespace", () => {
@@ -180,7 +197,7 @@ describe("the pods to mark when node a is down", () => {
       slice("tenant/primary", "1@a"),
       slice("web", "1@a", "2@b"),
     ];
-    const names = marked(slices);
+    const names = markedNotReady(slices);
     expect(names).toHaveLength(MAX_PODS_OF_NAMESPACE + 1);
     expect(names[1]).toBe("1");
   });

@@ -1,4 +1,4 @@
-/** Finds out what would keep this replica from marking pods if a node failed now. */
+/** Finds out what would keep this replica from marking pods as not ready if a node failed now. */
 import type { KubeClient } from "../../lib/kube/client.ts";
 import {
   type Node,
@@ -10,14 +10,14 @@ import { stripFor } from "../../lib/kube/strip.ts";
 import { isNotReady } from "../../lib/placement/object-info.ts";
 import { reportsOf } from "../../lib/status/down-nodes.ts";
 import { readySpeakersOf } from "../../lib/status/herald-pods.ts";
-import type { MarkingObstacle } from "../../lib/status/marking-obstacles.ts";
-import { type Accepts, CONTROL_NODES, targetsOf } from "./kubelet-probe.ts";
+import type { SlowRecoveryCause } from "../../lib/status/slow-recovery.ts";
+import { type Accepts, COMPARISON_NODES, targetsOf } from "./kubelet-probe.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
 /** If one of these nodes fails, the other one shows that the controller's probes get through. */
 const NEEDED_NODES = 2;
 
-const OBSTACLES = {
+const CAUSES = {
   fewReadyNodes: {
     message: "More than half of the nodes would then be down, and Herald would mark no pods.",
     nextStep: "Repair the nodes that aren't ready, or remove those that you no longer use.",
@@ -38,7 +38,7 @@ const OBSTACLES = {
   },
 } as const;
 
-export interface ObstacleOptions {
+export interface SlowRecoveryCauseOptions {
   readonly client: KubeClient;
   readonly accepts: Accepts;
   /** Herald's own namespace. */
@@ -47,35 +47,38 @@ export interface ObstacleOptions {
 }
 
 /**
- * The first obstacle, if there is one. Changes nothing in the cluster.
+ * The first reason why this replica couldn't mark the pods of a failed node as not ready, if there
+ * is one. Changes nothing in the cluster.
  *
  * @throws KubeError
  */
-export async function findObstacle(options: ObstacleOptions): Promise<MarkingObstacle | undefined> {
+export async function findSlowRecoveryCause(
+  options: SlowRecoveryCauseOptions,
+): Promise<SlowRecoveryCause | undefined> {
   const { client, namespace, podName, accepts } = options;
   const { items: all } = await client.list(nodes, { transform: stripFor(nodes) });
   const ready = all.filter((node) => !isNotReady(node));
-  // Nothing survives the last node.
+  // If the only ready node fails, no controller is left to act.
   if (ready.length < 2) return undefined;
-  if (2 * (ready.length - 1) < all.length) return OBSTACLES.fewReadyNodes;
+  if (2 * (ready.length - 1) < all.length) return CAUSES.fewReadyNodes;
 
   const ownPods = await listOwnPods(options);
   const speakers = readySpeakersOf(ownPods);
   const statuses = await listOptional(client, speakerStatuses, { namespace });
-  if (speakers.size > 0 && statuses.length === 0) return OBSTACLES.noReports;
+  if (speakers.size > 0 && statuses.length === 0) return CAUSES.noReports;
 
   // A pod reaches its own node despite NetworkPolicies, and a node that is down proves nothing.
-  const unfit = new Set([
+  const unsuitable = new Set([
     ownPods.find(({ metadata }) => metadata.name === podName)?.spec?.nodeName,
     ...reportsOf(statuses, [])
       .filter(({ reporter }) => speakers.has(reporter))
       .map(({ node }) => node),
   ]);
-  const others = ready.filter(({ metadata }) => !unfit.has(metadata.name));
+  const others = ready.filter(({ metadata }) => !unsuitable.has(metadata.name));
   return checkAddresses(ready) ?? (await checkKubelets(others, accepts)) ?? checkRbac(client);
 }
 
-function checkAddresses(ready: readonly Node[]): MarkingObstacle | undefined {
+function checkAddresses(ready: readonly Node[]): SlowRecoveryCause | undefined {
   const lacking = ready.find((node) => targetsOf(node).length === 0);
   if (lacking === undefined) return undefined;
   return {
@@ -88,10 +91,10 @@ function checkAddresses(ready: readonly Node[]): MarkingObstacle | undefined {
 async function checkKubelets(
   others: readonly Node[],
   accepts: Accepts,
-): Promise<MarkingObstacle | undefined> {
+): Promise<SlowRecoveryCause | undefined> {
   const closed: Node[] = [];
   let open = 0;
-  for (const node of others.slice(0, CONTROL_NODES + 1)) {
+  for (const node of others.slice(0, COMPARISON_NODES + 1)) {
     const results = await Promise.all(targetsOf(node).map((target) => accepts(target)));
     if (results.includes(true)) open += 1;
     else closed.push(node);
@@ -112,16 +115,16 @@ async function checkKubelets(
 }
 
 /** @throws KubeError */
-async function checkRbac(client: KubeClient): Promise<MarkingObstacle | undefined> {
+async function checkRbac(client: KubeClient): Promise<SlowRecoveryCause | undefined> {
   const may = async (resourceAttributes: Record<string, string>): Promise<boolean> => {
     const review = { metadata: { name: "" }, spec: { resourceAttributes } };
     const { status } = await client.create(selfSubjectAccessReviews, review);
     return status?.allowed === true;
   };
-  const mark = { verb: "patch", resource: "pods", subresource: "status" };
-  if (!(await may(mark))) return OBSTACLES.noPermission;
+  const patchPodStatus = { verb: "patch", resource: "pods", subresource: "status" };
+  if (!(await may(patchPodStatus))) return CAUSES.noPermission;
 
   // The chart's policies exempt whoever has this permission: see templates/_policies.tpl.
   const bypass = { verb: "bypass", group: "metallb.io", resource: "admissionpolicies" };
-  return (await may(bypass)) ? OBSTACLES.administrator : undefined;
+  return (await may(bypass)) ? CAUSES.administrator : undefined;
 }

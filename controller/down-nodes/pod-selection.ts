@@ -31,66 +31,71 @@ export interface PodOnNode {
   readonly isReady: boolean;
 }
 
-export interface Situation extends Workloads {
-  /** All nodes that are down or not ready. */
-  readonly lost: ReadonlySet<string>;
+export interface SelectionInput extends Workloads {
+  /** The nodes that aren't Ready, or don't answer the controller. Their pods take no traffic. */
+  readonly nodesNotUp: ReadonlySet<string>;
   readonly announcers: readonly Announcer[];
 }
 
 export interface Selection {
-  /** The endpoints whose Services allow a mark. Ready endpoints come first. */
+  /** The endpoints whose pods may be marked as not ready. Ready endpoints come first. */
   readonly allowed: readonly PodOnNode[];
-  /** The other endpoints. They must not get a mark, or keep one. */
-  readonly spared: readonly PodOnNode[];
+  /** The other endpoints. Herald must not mark their pods as not ready, or leave them so. */
+  readonly exempt: readonly PodOnNode[];
   /** The Services, as "namespace/name", that can't do without their pods on the node. */
-  readonly withoutSurvivor: readonly string[];
+  readonly withoutReadyPodElsewhere: readonly string[];
   /** The Services that have ready pods on the node, and bind each client to one pod. */
   readonly stateful: readonly string[];
 }
 
 /**
- * Sorts the endpoints on `node` by what a false mark would cost their Services. A pod is spared if
- * any of its Services keeps state for a client, or would have no pod left.
+ * Sorts the endpoints on `node` by whether their pods may be marked as not ready. The node may only
+ * be paused, so a pod is exempt if any of its Services keeps state for a client, or would have no
+ * ready pod left.
  */
-export function podsToMark(node: string, situation: Situation): Selection {
-  const slicesByService = Map.groupBy(situation.slices, serviceKeyOfSlice);
-  const announcersByService = Map.groupBy(situation.announcers, ({ service }) => service);
+export function selectPodsToMarkNotReady(node: string, input: SelectionInput): Selection {
+  const slicesByService = Map.groupBy(input.slices, serviceKeyOfSlice);
+  const announcersByService = Map.groupBy(input.announcers, ({ service }) => service);
   const wanted = new Set<string>();
   const indispensable = new Set<string>();
-  const withoutSurvivor = new Set<string>();
+  const withoutReadyPodElsewhere = new Set<string>();
   const stateful = new Set<string>();
-  for (const service of situation.services) {
+  for (const service of input.services) {
     const key = keyOf(service);
     const slices = slicesByService.get(key) ?? [];
     const paths = pathsOf(service, announcersByService.get(key) ?? []);
-    const survivingPorts = paths.map((isReached) => {
-      const isSurvivor = ({ nodeName = "" }: Endpoint): boolean =>
-        isReached(nodeName) && !situation.lost.has(nodeName);
-      const surviving = slices.filter((slice) => endpointsOf(slice, true).some(isSurvivor));
-      return new Set(surviving.flatMap(portsOf));
+    const portsServedElsewhere = paths.map((isReached) => {
+      const isElsewhere = ({ nodeName = "" }: Endpoint): boolean =>
+        isReached(nodeName) && !input.nodesNotUp.has(nodeName);
+      const withReadyPodElsewhere = slices.filter((slice) =>
+        endpointsOf(slice, true).some(isElsewhere),
+      );
+      return new Set(withReadyPodElsewhere.flatMap(portsOf));
     });
     for (const slice of slices) {
       const ready = podsOf(slice, node, true);
       const pods = [...ready, ...podsOf(slice, node, false)].map(keyOfPod);
       if (isBalanced(service)) for (const pod of pods) wanted.add(pod);
       const ports = portsOf(slice);
-      const hasSurvivor = survivingPorts.every((each) => ports.every((port) => each.has(port)));
+      const hasReadyPodElsewhere = portsServedElsewhere.every((each) =>
+        ports.every((port) => each.has(port)),
+      );
       const isStateful = keepsState(service, slice);
-      if (hasSurvivor && !isStateful) continue;
+      if (hasReadyPodElsewhere && !isStateful) continue;
       for (const pod of pods) indispensable.add(pod);
       if (ready.length === 0) continue;
       if (isStateful) stateful.add(key);
-      else if (isBalanced(service)) withoutSurvivor.add(key);
+      else if (isBalanced(service)) withoutReadyPodElsewhere.add(key);
     }
   }
-  const markable = wanted.difference(indispensable);
+  const allowedKeys = wanted.difference(indispensable);
   const all = [true, false].flatMap((ready) =>
-    situation.slices.flatMap((slice) => podsOf(slice, node, ready)),
+    input.slices.flatMap((slice) => podsOf(slice, node, ready)),
   );
   return {
-    allowed: all.filter((pod) => markable.has(keyOfPod(pod))),
-    spared: all.filter((pod) => !markable.has(keyOfPod(pod))),
-    withoutSurvivor: [...withoutSurvivor],
+    allowed: all.filter((pod) => allowedKeys.has(keyOfPod(pod))),
+    exempt: all.filter((pod) => !allowedKeys.has(keyOfPod(pod))),
+    withoutReadyPodElsewhere: [...withoutReadyPodElsewhere],
     stateful: [...stateful],
   };
 }
@@ -160,15 +165,15 @@ export function keyOfPod({ namespace, name }: PodOnNode): string {
 }
 
 /**
- * Each pod once, and at most MAX_PODS. The namespaces take turns, so that one with many pods
- * doesn't delay the others.
+ * Orders the pods for one pass: each pod once, and at most MAX_PODS. The order is round-robin over
+ * the namespaces, so that one with many pods doesn't delay the others.
  */
-export function fairShare(pods: readonly PodOnNode[]): PodOnNode[] {
+export function interleaveNamespaces(pods: readonly PodOnNode[]): PodOnNode[] {
   const distinct = [...Map.groupBy(pods, keyOfPod).values()].flatMap(([first]) => first ?? []);
   return [...Map.groupBy(distinct, ({ namespace }) => namespace).values()]
-    .flatMap((ofNamespace) => ofNamespace.map((pod, turn) => ({ pod, turn })))
-    .filter(({ turn }) => turn < MAX_PODS_OF_NAMESPACE)
-    .toSorted((a, b) => a.turn - b.turn)
+    .flatMap((ofNamespace) => ofNamespace.map((pod, index) => ({ pod, index })))
+    .filter(({ index }) => index < MAX_PODS_OF_NAMESPACE)
+    .toSorted((a, b) => a.index - b.index)
     .map(({ pod }) => pod)
     .slice(0, MAX_PODS);
 }

@@ -1,7 +1,8 @@
 /**
- * Checks what marking pods needs while all is well, so that users don't learn of a closed port when
- * a node dies. The result goes to the log and to `doctor`. It never decides whether a pod is
- * marked.
+ * Checks, while all is well, whether the controller could mark the pods of a failed node as not
+ * ready, so that users don't learn of a closed port when a node dies. The result goes to the log
+ * and to `doctor`, as the warning SlowRecovery. It has no effect on what the controller does when a
+ * node fails.
  */
 import { isDeepStrictEqual } from "node:util";
 import { configurationStates } from "../../lib/kube/objects.ts";
@@ -11,11 +12,11 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import { CONTROLLER_STATE } from "../../lib/status/contested-services.ts";
 import {
-  type MarkingObstacle,
-  markingObstaclesOf,
+  type SlowRecoveryCause,
+  slowRecoveryCausesOf,
   SLOW_RECOVERY,
-} from "../../lib/status/marking-obstacles.ts";
-import { findObstacle, type ObstacleOptions } from "./marking-obstacle.ts";
+} from "../../lib/status/slow-recovery.ts";
+import { findSlowRecoveryCause, type SlowRecoveryCauseOptions } from "./slow-recovery-cause.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
 /** Time until the next check (milliseconds). */
@@ -23,19 +24,19 @@ const INTERVAL_MS = { passed: 3_600_000, failed: 30_000 } as const;
 /** This many checks outlast the 50 seconds for which a Node stays Ready without its kubelet. */
 const FAILURES_TO_WARN = 3;
 
-export interface MarkingCheckOptions extends ObstacleOptions {
+export interface SlowRecoveryCheckOptions extends SlowRecoveryCauseOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
 }
 
-export class MarkingCheck {
-  readonly #options: MarkingCheckOptions;
+export class SlowRecoveryCheck {
+  readonly #options: SlowRecoveryCheckOptions;
   /** Checks that have failed in a row. */
   #failures = 0;
-  #logged: MarkingObstacle | undefined;
+  #logged: SlowRecoveryCause | undefined;
 
-  constructor(options: MarkingCheckOptions) {
+  constructor(options: SlowRecoveryCheckOptions) {
     this.#options = options;
   }
 
@@ -48,27 +49,27 @@ export class MarkingCheck {
 
   /** @throws KubeError */
   async #check(): Promise<WorkResult> {
-    const obstacle = await findObstacle(this.#options);
-    const hasPassed = obstacle === undefined;
+    const cause = await findSlowRecoveryCause(this.#options);
+    const hasPassed = cause === undefined;
     this.#failures = hasPassed ? 0 : this.#failures + 1;
     if (hasPassed || this.#failures >= FAILURES_TO_WARN) {
-      this.#log(obstacle);
-      await this.#publish(obstacle);
+      this.#log(cause);
+      await this.#publish(cause);
     }
     return { kind: "retryAfter", ms: INTERVAL_MS[hasPassed ? "passed" : "failed"] };
   }
 
-  #log(obstacle: MarkingObstacle | undefined): void {
-    if (isDeepStrictEqual(obstacle, this.#logged)) return;
-    this.#logged = obstacle;
+  #log(cause: SlowRecoveryCause | undefined): void {
+    if (isDeepStrictEqual(cause, this.#logged)) return;
+    this.#logged = cause;
     const { log } = this.#options;
-    if (obstacle === undefined) {
+    if (cause === undefined) {
       log.info("slowRecoveryEnded", {
         msg: "The controller finds no more obstacle to marking pods",
       });
     } else {
       log.warn("slowRecovery", {
-        msg: `${SLOW_RECOVERY} ${obstacle.message} ${obstacle.nextStep}`,
+        msg: `${SLOW_RECOVERY} ${cause.message} ${cause.nextStep}`,
       });
     }
   }
@@ -78,12 +79,12 @@ export class MarkingCheck {
    *
    * @throws KubeError
    */
-  async #publish(obstacle: MarkingObstacle | undefined): Promise<void> {
+  async #publish(cause: SlowRecoveryCause | undefined): Promise<void> {
     const { client, namespace, podName } = this.#options;
     const fieldSelector = `metadata.name=${CONTROLLER_STATE}`;
     const states = await listOptional(client, configurationStates, { namespace, fieldSelector });
-    const stored = markingObstaclesOf(states);
-    if (states.length === 0 || isDeepStrictEqual(stored.get(podName), obstacle)) return;
+    const stored = slowRecoveryCausesOf(states);
+    if (states.length === 0 || isDeepStrictEqual(stored.get(podName), cause)) return;
 
     const running = new Set(
       (await listOwnPods(this.#options)).map(({ metadata }) => metadata.name),
@@ -96,7 +97,7 @@ export class MarkingCheck {
       { namespace, name: CONTROLLER_STATE },
       {
         status: {
-          markingObstacles: { ...Object.fromEntries(removals), [podName]: obstacle ?? null },
+          markingObstacles: { ...Object.fromEntries(removals), [podName]: cause ?? null },
         },
       },
       { subresource: "status" },

@@ -1,12 +1,13 @@
 /**
- * Takes marks back while the Node is Ready, in three cases:
+ * Makes pods ready again that Herald has marked as not ready. It does so only while their Node is
+ * Ready, in three cases:
  *
- * - The speaker process that the mark names answers again, so the node was only paused or cut off.
- *   After a reboot, the status of the pods is stale, so only the kubelet can say when they are
- *   ready.
- * - The node turns out to be unreachable, not down.
- * - The pod's Services no longer allow a mark, usually because they no longer have a ready pod on
- *   another node.
+ * - The speaker process that the pod's condition names answers again, so the node was only paused or
+ *   disconnected. After a reboot, the status of the pods is stale, so only the kubelet can say when
+ *   they are ready.
+ * - The node proves to be unreachable, not down.
+ * - The pod's Services can no longer do without it, usually because they no longer have a ready pod
+ *   on another node.
  */
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { nodes, type Pod } from "../../lib/kube/objects.ts";
@@ -19,20 +20,20 @@ import type { SpeakerProcess } from "../../lib/status/speaker-status.ts";
 import {
   forEachPod,
   isReady,
-  markMessage,
-  markOf,
+  nodeDownMessage,
+  nodeDownMessageOf,
   readPod,
-  unmarkPod,
+  markPodReadyAgain,
   wouldBeReady,
-} from "./pod-marks.ts";
-import { fairShare, keyOfPod, podsToMark } from "./pods-to-mark.ts";
+} from "./pod-readiness.ts";
+import { interleaveNamespaces, keyOfPod, selectPodsToMarkNotReady } from "./pod-selection.ts";
 import type { SliceFollower } from "./slice-follower.ts";
 import type { AskSpeaker } from "./speaker-probe.ts";
 import { readAnnouncers, readWorkloads } from "./workloads.ts";
 
 /** Time between two questions to the speaker of a node that is down (milliseconds). */
 const ASK_MS = 50;
-/** Time between two checks whether the kubelet has reverted the marks (milliseconds). */
+/** Time between two checks whether the kubelet has made the pods ready again (milliseconds). */
 const RECHECK_MS = 1_000;
 /**
  * How long a node is followed (milliseconds). By then, the kubelet or kube-controller-manager is
@@ -42,14 +43,17 @@ const FOLLOW_MS = 60_000;
 /** Number of nodes that are handled at the same time. */
 const CONCURRENCY = 16;
 
-/** A node that may have marked pods. */
-export interface MarkedNode {
+/** A node on which Herald may have marked pods as not ready. */
+export interface NodeToRestore {
   readonly name: string;
   readonly addresses: readonly string[];
   /** Undefined if the speaker has no port for metrics. */
   readonly speaker: SpeakerProcess | undefined;
-  /** Whether a pod that must be spared may have a mark, which then has to be removed. */
-  readonly needsCheck: boolean;
+  /**
+   * Whether Herald may have marked a pod as not ready that its Services now need. Such a pod is
+   * made ready again even while the node is down.
+   */
+  readonly mayHaveExemptPodNotReady: boolean;
 }
 
 /** What the controller knows about the nodes. */
@@ -57,11 +61,11 @@ export interface Verdicts {
   /** The nodes that are down according to both the speakers' vote and the controller's probe. */
   readonly down: ReadonlySet<string>;
   /** The nodes that are silent or not ready. A Service can't rely on their pods. */
-  readonly lost: ReadonlySet<string>;
+  readonly nodesNotUp: ReadonlySet<string>;
   readonly unreachable: ReadonlySet<string>;
 }
 
-export interface MarkRemoverOptions {
+export interface ReadinessRestorerOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly random: Random;
@@ -73,26 +77,29 @@ export interface MarkRemoverOptions {
   readonly verdicts: () => Verdicts;
 }
 
-interface Followed extends MarkedNode {
+interface Followed extends NodeToRestore {
   readonly until: number;
-  needsCheck: boolean;
+  mayHaveExemptPodNotReady: boolean;
   hasExplained?: true;
 }
 
-export class MarkRemover {
-  readonly #options: MarkRemoverOptions;
+export class ReadinessRestorer {
+  readonly #options: ReadinessRestorerOptions;
   readonly #queue: WorkQueue;
   readonly #followed = new Map<string, Followed>();
 
-  constructor(options: MarkRemoverOptions) {
+  constructor(options: ReadinessRestorerOptions) {
     this.#options = options;
     const { clock, random, log } = options;
     this.#queue = new WorkQueue({ name: "marks", clock, random, log, baseBackoffMs: 100 });
     this.#queue.run((node) => this.#reconcile(node), { concurrency: CONCURRENCY });
   }
 
-  /** Follows the node until none of its pods has a mark. */
-  follow(node: MarkedNode): void {
+  /**
+   * Keeps checking the node until all pods that Herald has marked as not ready are ready again, but
+   * for at most FOLLOW_MS after the last call.
+   */
+  follow(node: NodeToRestore): void {
     this.#followed.set(node.name, { ...node, until: this.#options.clock.now() + FOLLOW_MS });
     this.#queue.add(node.name);
   }
@@ -109,9 +116,9 @@ export class MarkRemover {
     if (clock.now() < node.until) {
       const processId = await this.#ask(node);
       const isSilent = processId === undefined && verdicts().down.has(name);
-      if (isSilent && !node.needsCheck) return { kind: "retryAfter", ms: ASK_MS };
+      if (isSilent && !node.mayHaveExemptPodNotReady) return { kind: "retryAfter", ms: ASK_MS };
       const next = await this.#restore(node, processId);
-      node.needsCheck = false;
+      node.mayHaveExemptPodNotReady = false;
       if (isSilent) return { kind: "retryAfter", ms: ASK_MS };
       if (next !== "done") return next;
     }
@@ -120,7 +127,7 @@ export class MarkRemover {
   }
 
   /** Asks the speaker at all of the node's addresses, and returns the first process ID received. */
-  #ask({ addresses, speaker }: MarkedNode): Promise<string | undefined> {
+  #ask({ addresses, speaker }: NodeToRestore): Promise<string | undefined> {
     const { promise, resolve } = Promise.withResolvers<string | undefined>();
     const { askSpeaker, clock } = this.#options;
     const ask = async (host: string): Promise<void> => {
@@ -141,53 +148,60 @@ export class MarkRemover {
     ]);
     // Kubernetes itself keeps the pods of a Node that isn't ready out of Services.
     if (items.every(isNotReady)) return "done";
-    const proven = processId === undefined ? undefined : markMessage(node.name, processId);
+    const messageOfSameProcess =
+      processId === undefined ? undefined : nodeDownMessage(node.name, processId);
     const ready: Pod[] = [];
-    const count = { unmarked: 0, left: 0 };
-    const { down, lost, unreachable } = verdicts();
-    const { allowed, spared } = podsToMark(node.name, { ...workloads, announcers, lost });
-    const needed = new Set(spared.map(keyOfPod));
+    const count = { restored: 0, left: 0 };
+    const { down, nodesNotUp, unreachable } = verdicts();
+    const { allowed, exempt } = selectPodsToMarkNotReady(node.name, {
+      ...workloads,
+      announcers,
+      nodesNotUp,
+    });
+    const exemptKeys = new Set(exempt.map(keyOfPod));
     const isSilent = processId === undefined && down.has(node.name);
-    const endpoints = (isSilent ? spared : [...allowed, ...spared]).toSorted(
+    const endpoints = (isSilent ? exempt : [...allowed, ...exempt]).toSorted(
       (a, b) => Number(a.isReady) - Number(b.isReady),
     );
-    // A ready endpoint can have a mark, too, if its slice hasn't followed yet.
-    const errors = await forEachPod(fairShare(endpoints), async (endpoint) => {
+    // The pod of a ready endpoint can be marked as not ready, too, if its slice lags behind.
+    const errors = await forEachPod(interleaveNamespaces(endpoints), async (endpoint) => {
       const pod = await readPod(client, endpoint);
       if (pod !== undefined && isReady(pod) && !endpoint.isReady) ready.push(pod);
-      if (pod === undefined || markOf(pod) === undefined) return;
-      const isFalseAlarm = markOf(pod) === proven || unreachable.has(node.name);
-      const mustEnd = (isFalseAlarm || needed.has(keyOfPod(endpoint))) && wouldBeReady(pod);
-      if (mustEnd && (await unmarkPod(client, pod, rfc3339Seconds(clock.wallMs())))) {
+      if (pod === undefined || nodeDownMessageOf(pod) === undefined) return;
+      const wasNeverDown =
+        nodeDownMessageOf(pod) === messageOfSameProcess || unreachable.has(node.name);
+      const mustRestore = (wasNeverDown || exemptKeys.has(keyOfPod(endpoint))) && wouldBeReady(pod);
+      if (mustRestore && (await markPodReadyAgain(client, pod, rfc3339Seconds(clock.wallMs())))) {
         ready.push(pod);
-        count.unmarked += 1;
+        count.restored += 1;
       } else {
         count.left += 1;
       }
     });
-    this.#logUnmarked(node.name, count.unmarked, processId);
-    if (!isSilent && processId === undefined && count.left > 0) this.#logLeft(node);
+    this.#logRestored(node.name, count.restored, processId);
+    if (!isSilent && processId === undefined && count.left > 0) this.#logLeftNotReady(node);
     const hasFollowed = await slices.follow(ready, true);
     if (errors.length > 0) throw errors[0];
     if (!hasFollowed) return "retry";
-    // A pass visits a limited number of pods, so only one that finds no mark is the last.
-    return count.left + count.unmarked === 0 ? "done" : { kind: "retryAfter", ms: RECHECK_MS };
+    // A pass visits a limited number of pods, so the last pass is one that finds no pod that Herald
+    // has marked as not ready.
+    return count.left + count.restored === 0 ? "done" : { kind: "retryAfter", ms: RECHECK_MS };
   }
 
-  #logUnmarked(node: string, unmarked: number, processId: string | undefined): void {
-    if (unmarked === 0) return;
+  #logRestored(node: string, restored: number, processId: string | undefined): void {
+    if (restored === 0) return;
     const { log, verdicts } = this.#options;
     let why = "its speaker answers again";
     if (processId === undefined) why = "their Services can't do without them";
     if (verdicts().unreachable.has(node)) why = "the node is only unreachable";
     log.info("downNodePodsUnmarked", {
-      msg: `Marked ${unmarked} pods on node ${node} as ready again, because ${why}`,
+      msg: `Marked ${restored} pods on node ${node} as ready again, because ${why}`,
       node,
-      unmarked,
+      unmarked: restored,
     });
   }
 
-  #logLeft(followed: Followed): void {
+  #logLeftNotReady(followed: Followed): void {
     if (followed.hasExplained) return;
     followed.hasExplained = true;
     const node = followed.name;

@@ -24,13 +24,13 @@ import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
-import { markingObstaclesOf } from "../../lib/status/marking-obstacles.ts";
+import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
 import { acceptsQuietly } from "./kubelet-probe.ts";
-import { MarkingCheck } from "./marking-check.ts";
+import { SlowRecoveryCheck } from "./slow-recovery-check.ts";
 
 const namespace = "metallb-system";
 const HOUR_MS = 3_600_000;
-const MARK = { verb: "patch", resource: "pods", subresource: "status" };
+const PATCH_POD_STATUS = { verb: "patch", resource: "pods", subresource: "status" };
 const BYPASS = { verb: "bypass", group: "metallb.io", resource: "admissionpolicies" };
 const OLD = { message: "An old cause.", nextStep: "An old cure." };
 
@@ -47,7 +47,7 @@ interface Setup {
   readonly stored?: object;
 }
 
-class Scene {
+class Fixture {
   readonly clock = new FakeClock();
   readonly client = new FakeKubeClient();
   readonly probed: number[] = [];
@@ -56,7 +56,7 @@ class Scene {
 
   constructor(setup: Setup) {
     const { client, clock } = this;
-    const { size = 3, speakers = [1, 2], permissions = [MARK], stored = {} } = setup;
+    const { size = 3, speakers = [1, 2], permissions = [PATCH_POD_STATUS], stored = {} } = setup;
     this.closed = setup.closed ?? [];
     for (let node = 1; node <= size; node++) this.#addNode(node, setup);
     for (const node of speakers) this.#addPod(`speaker${node}`, "speaker", node);
@@ -76,7 +76,7 @@ class Scene {
     }));
 
     const note = (event: string): void => void this.events.push(event);
-    new MarkingCheck({
+    new SlowRecoveryCheck({
       client,
       clock,
       namespace,
@@ -132,9 +132,9 @@ class Scene {
 }
 
 test("a healthy cluster gets two probes an hour, and no write", async () => {
-  const scene = new Scene({ size: 6 });
-  expect(await scene.doctorAfter(1.5 * HOUR_MS)).toBe("");
-  expect([scene.probed, scene.writes, scene.events]).toEqual([[2, 3, 2, 3], 0, []]);
+  const fixture = new Fixture({ size: 6 });
+  expect(await fixture.doctorAfter(1.5 * HOUR_MS)).toBe("");
+  expect([fixture.probed, fixture.writes, fixture.events]).toEqual([[2, 3, 2, 3], 0, []]);
 });
 
 test.each<[string, Setup, RegExp]>([
@@ -152,11 +152,15 @@ test.each<[string, Setup, RegExp]>([
   ["one of two Nodes has no address", { size: 2, withoutAddress: [2] }, /InternalIP: node2/],
   ["the next failure is one too many", { notReady: [3] }, /More than half/],
   ["the speakers can't report", { statuses: [] }, /SpeakerStatus/],
-  ["the controller may not mark", { permissions: [] }, /no permission/],
-  ["it may not mark in a cluster of two nodes", { size: 2, permissions: [] }, /no permission/],
-  ["the cluster has no RBAC", { permissions: [MARK, BYPASS] }, /administrator/],
+  ["the controller may not patch pods", { permissions: [] }, /no permission/],
+  [
+    "it may not patch pods in a cluster of two nodes",
+    { size: 2, permissions: [] },
+    /no permission/,
+  ],
+  ["the cluster has no RBAC", { permissions: [PATCH_POD_STATUS, BYPASS] }, /administrator/],
 ])("doctor warns if %s", async (_, setup, warning) => {
-  expect(await new Scene(setup).doctorAfter(60_000)).toMatch(warning);
+  expect(await new Fixture(setup).doctorAfter(60_000)).toMatch(warning);
 });
 
 test.each<[string, Setup]>([
@@ -175,42 +179,42 @@ test.each<[string, Setup]>([
   ["the cause ended while the controller restarted", { stored: { own: OLD } }],
   ["the pod that warned is gone", { stored: { gone: OLD } }],
 ])("doctor doesn't warn if %s", async (_, setup) => {
-  const scene = new Scene(setup);
-  expect([await scene.doctorAfter(60_000), scene.events]).toEqual(["", []]);
+  const fixture = new Fixture(setup);
+  expect([await fixture.doctorAfter(60_000), fixture.events]).toEqual(["", []]);
 });
 
 test("a warning comes once, after a minute, and ends within 30 s after its cause", async () => {
-  const scene = new Scene({ closed: [2] });
-  expect(await scene.doctorAfter(59_000)).toBe("");
-  expect(await scene.doctorAfter(541_000)).not.toBe("");
-  scene.closed = [];
-  expect(await scene.doctorAfter(30_000)).toBe("");
+  const fixture = new Fixture({ closed: [2] });
+  expect(await fixture.doctorAfter(59_000)).toBe("");
+  expect(await fixture.doctorAfter(541_000)).not.toBe("");
+  fixture.closed = [];
+  expect(await fixture.doctorAfter(30_000)).toBe("");
 
-  scene.closed = [2];
-  expect(await scene.doctorAfter(HOUR_MS + 59_000)).toBe("");
-  expect([scene.writes, scene.events]).toEqual([2, ["slowRecovery", "slowRecoveryEnded"]]);
+  fixture.closed = [2];
+  expect(await fixture.doctorAfter(HOUR_MS + 59_000)).toBe("");
+  expect([fixture.writes, fixture.events]).toEqual([2, ["slowRecovery", "slowRecoveryEnded"]]);
 });
 
 test("doctor and the log name the next cause when the first one is fixed", async () => {
-  const scene = new Scene({ closed: [2], permissions: [] });
-  expect(await scene.doctorAfter(60_000)).toMatch(/10250/);
-  scene.closed = [];
-  expect(await scene.doctorAfter(30_000)).toMatch(/no permission/);
-  expect(scene.events).toEqual(["slowRecovery", "slowRecovery"]);
+  const fixture = new Fixture({ closed: [2], permissions: [] });
+  expect(await fixture.doctorAfter(60_000)).toMatch(/10250/);
+  fixture.closed = [];
+  expect(await fixture.doctorAfter(30_000)).toMatch(/no permission/);
+  expect(fixture.events).toEqual(["slowRecovery", "slowRecovery"]);
 });
 
 test("a replica keeps the other one's warning, and removes those of former pods", async () => {
-  const { clock, client } = new Scene({ closed: [2], stored: { other: OLD, gone: OLD } });
+  const { clock, client } = new Fixture({ closed: [2], stored: { other: OLD, gone: OLD } });
   await clock.advance(60_000);
   const { items } = await client.list(configurationStates);
-  expect([...markingObstaclesOf(items).keys()]).toEqual(["other", "own"]);
+  expect([...slowRecoveryCausesOf(items).keys()]).toEqual(["other", "own"]);
 });
 
 test("without a ConfigurationState, only the log warns", async () => {
-  const scene = new Scene({ closed: [2] });
-  scene.client.remove(configurationStates, { namespace, name: "controller" });
-  await scene.clock.advance(120_000);
-  expect([scene.writes, scene.events]).toEqual([0, ["slowRecovery"]]);
+  const fixture = new Fixture({ closed: [2] });
+  fixture.client.remove(configurationStates, { namespace, name: "controller" });
+  await fixture.clock.advance(120_000);
+  expect([fixture.writes, fixture.events]).toEqual([0, ["slowRecovery"]]);
 });
 
 test("the probe completes a kubelet's handshake, and fails on a refusal", async () => {

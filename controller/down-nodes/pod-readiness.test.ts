@@ -179,12 +179,12 @@ describe("a pod", () => {
       ofDaemonSet("current", "1"),
       fails("get", "daemonsets", 500, 1),
     ],
-    ["the mark of another pod fails", withA2, patchesFail("a2", 500)],
+    ["the write to another pod fails", withA2, patchesFail("a2", 500)],
     ["it has a second owner", pod(({ metadata }) => metadata.ownerReferences?.unshift(APP))],
     ["it has two IPs", pod(({ status }) => status?.podIPs?.unshift({ ip: "fd00::1" }))],
-  ])("is marked, and leaves its slice, if %s", async (_, ...steps) => {
+  ])("is marked as not ready, and leaves its slice, if %s", async (_, ...steps) => {
     const cluster = await outageAfter(...steps);
-    expect([await cluster.marked(), cluster.events]).toEqual([["a1"], ["a1"]]);
+    expect([await cluster.markedNotReady(), cluster.events]).toEqual([["a1"], ["a1"]]);
     expect(conditionsInSlice(cluster)).toEqual({ ready: false, serving: false });
   });
 
@@ -238,21 +238,21 @@ describe("a pod", () => {
     ["the speaker for that check is gone", patchesFail("a", 404)],
   ])("is left alone if %s", async (_, ...steps) => {
     const cluster = await outageAfter(...steps);
-    expect([await cluster.marked(), cluster.events]).toEqual([[], []]);
+    expect([await cluster.markedNotReady(), cluster.events]).toEqual([[], []]);
     expect(await cluster.serving()).toContain("a1");
   });
 
-  test("of a DaemonSet is marked after one slow read, not two", async () => {
+  test("of a DaemonSet is marked as not ready after one slow read, not two", async () => {
     const cluster = clusterWith("a1", "b1");
     ofDaemonSet("current", "1")(cluster);
     cluster.owners.set("a-x7k2p", cluster.owners.get("a1") ?? {});
     cluster.setService("web", ["a-x7k2p", "b1"]);
     delayReads(cluster, 500);
     await cluster.powerOffA();
-    expect(await cluster.marked()).toEqual(["a-x7k2p"]);
+    expect(await cluster.markedNotReady()).toEqual(["a-x7k2p"]);
   });
 
-  test("of a DaemonSet is marked although another namespace has a namesake", async () => {
+  test("of a DaemonSet is marked as not ready although another namespace has a namesake", async () => {
     const cluster = await outageAfter(ofDaemonSet("current", "1"), ({ client }) => {
       const copy = <T extends KubeObject>(type: ResourceType<T>, name: typeof A1): void => {
         const object = client.peek(type, name) ?? expect.unreachable();
@@ -262,7 +262,7 @@ describe("a pod", () => {
       copy(endpointSlices, WEB);
       copy(pods, A1);
     });
-    expect([await cluster.marked(), cluster.events]).toEqual([["a1"], ["a1"]]);
+    expect([await cluster.markedNotReady(), cluster.events]).toEqual([["a1"], ["a1"]]);
   });
 
   test("of a Deployment costs no read of a DaemonSet", async () => {
@@ -301,7 +301,7 @@ describe("a pod", () => {
   test.each<[string, Step, RegExp]>([
     ["its clients are bound to it", spec({ sessionAffinity: "ClientIP" }), /bind .*default\/web$/],
     ["RBAC hides its node's Lease", fails("get", "leases", 403), /nodeLeases/],
-    ["RBAC forbids its mark", fails("patch", "pods", 403), /keep failing/],
+    ["RBAC forbids the change of its status", fails("patch", "pods", 403), /keep failing/],
     ["RBAC forbids changes of its slice", fails("patch", "endpointslices", 403), /endpointslices/],
     ["its slice can't be written", fails("patch", "endpointslices", 500), /keep failing/],
   ])("causes one warning if %s", async (_, step, expected) => {
@@ -375,12 +375,12 @@ describe("when the node is back", () => {
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
-  test("a pod and its endpoint keep no trace of the mark, except for a reason", async () => {
+  test("a pod and its endpoint keep no trace of the outage, except for a reason", async () => {
     const conditions = { ready: true, serving: true, terminating: false };
     const fields = { conditions, hostname: "a" };
     const cluster = await outageAfter(endpoint("a1", fields));
-    const [mark] = cluster.client.peek(pods, A1)?.status?.conditions ?? [];
-    expect(mark).toHaveProperty("lastTransitionTime", "2026-01-01T00:00:00Z");
+    const [condition] = cluster.client.peek(pods, A1)?.status?.conditions ?? [];
+    expect(condition).toHaveProperty("lastTransitionTime", "2026-01-01T00:00:00Z");
 
     await recover(cluster);
     expect(cluster.client.peek(endpointSlices, WEB)?.endpoints?.[0]).toMatchObject(fields);
@@ -416,7 +416,7 @@ describe("when the node is back", () => {
     const cluster = await outageAfter(LOCAL, announced(), (each) => each.setService("db", ["a2!"]));
     cluster.processes.set("a", "second");
     await recover(cluster);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
   test("a pod serves although the speaker answers at only one of the node's IPs", async () => {
@@ -435,20 +435,20 @@ describe("when the node is back", () => {
     cluster.silent.add("a");
     await cluster.report({ b: ["a"], c: ["a"] });
     await recover(cluster);
-    expect(await cluster.marked()).toEqual(["a1"]);
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("a pod serves although the mark of another one can't be taken back", async () => {
+  test("a pod serves although another one can't be made ready again", async () => {
     const cluster = await outageAfter(withA2);
     patchesFail("a2", 500)(cluster);
     await recover(cluster);
     expect(await cluster.serving()).toEqual(["a1", "b1"]);
   });
 
-  test("a mark ends although its slice could never be written", async () => {
+  test("a pod is ready again although its slice could never be written", async () => {
     const cluster = await outageAfter(fails("patch", "endpointslices", 500));
     await recover(cluster);
-    expect([cluster.events, await cluster.marked()]).toEqual([["a1"], []]);
+    expect([cluster.events, await cluster.markedNotReady()]).toEqual([["a1"], []]);
   });
 
   test("a pod that was deleted meanwhile causes no more requests", async () => {
@@ -463,7 +463,7 @@ describe("when the node is back", () => {
     await cluster.powerOffA();
     await cluster.clock.advance(2_000);
     await recover(cluster);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
   test("a pod returns to a slice that keeps changing for a while", async () => {
@@ -495,16 +495,16 @@ describe("when the node is back", () => {
 });
 
 describe("a Service that loses its last other pod", () => {
-  test("gets its marked pod back, although no slice has followed the mark", async () => {
+  test("gets its marked pod back, although no slice has followed the pod", async () => {
     const cluster = await outageAfter(
       (each) => each.setService("web", ["a1", "b1"], {}),
       (each) => each.setService("single", ["a2"]),
     );
     await cluster.setReady("b1", false);
-    expect(await cluster.marked()).toEqual([]);
+    expect(await cluster.markedNotReady()).toEqual([]);
   });
 
-  test("loses the pod again with a new survivor, whatever the order of conditions", async () => {
+  test("loses the pod again with a new ready pod, whatever the order of conditions", async () => {
     const cluster = await outageAfter(
       pod(({ status }) => status?.conditions?.unshift({ type: "Initialized", status: "True" })),
     );

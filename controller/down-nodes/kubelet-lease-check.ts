@@ -1,11 +1,12 @@
 /**
  * Tells an unreachable node from one that is down: the kubelet of an unreachable node keeps
- * renewing its Lease. Seeing the renewals takes 10 to 20 seconds, so pods are marked without
- * waiting for this check.
+ * renewing its Lease. Seeing the renewals takes 10 to 20 seconds, so pods are marked as not ready
+ * without waiting for this check.
  *
- * The reports that a Lease has refuted go into the controller's ConfigurationState, for the plugin,
- * the other replica, and the next process. If the node falls silent again, the speakers write new
- * reports, which must be refuted again.
+ * A speaker's report about a node with a live kubelet no longer indicates a failure. Such reports
+ * go into `status.refutedReports` of the controller's ConfigurationState, for the plugin, the other
+ * replica, and the next process. If the node falls silent again, the speakers write new reports,
+ * and the check starts over.
  */
 import { compareText } from "../../lib/compare-text.ts";
 import { Corrections } from "../../lib/kube/backoff.ts";
@@ -19,8 +20,8 @@ import type { Random } from "../../lib/runtime/random.ts";
 import { CONTROLLER_STATE } from "../../lib/status/contested-services.ts";
 import {
   keyOfReport,
-  MAX_REFUTED_REPORTS,
-  refutedReportsOf,
+  MAX_REPORTS_WITH_LIVE_KUBELET,
+  reportsWithLiveKubeletOf,
   type ReportId,
 } from "../../lib/status/down-nodes.ts";
 
@@ -36,38 +37,38 @@ const CONCURRENCY = 4;
 /** Delay before a write, in case another program keeps editing the object (milliseconds). */
 const WRITE_MS = 1_000;
 
-export interface LeaseWitnessOptions {
+export interface KubeletLeaseCheckOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
   /** Herald's own namespace. */
   readonly namespace: string;
-  /** Called when more reports are refuted. */
-  readonly onRefuted: () => void;
+  /** Called when the kubelet of a reported node has proved to be alive. */
+  readonly onKubeletAlive: () => void;
 }
 
 interface Observation {
   readonly id: ReportId;
   /** The renewal times that the Lease has shown since the report arrived. */
   readonly renewals: Set<string>;
-  isRefuted: boolean;
+  isKubeletAlive: boolean;
 }
 
-export class LeaseWitness {
-  readonly #options: LeaseWitnessOptions;
+export class KubeletLeaseCheck {
+  readonly #options: KubeletLeaseCheckOptions;
   readonly #reads: WorkQueue;
   readonly #writes: WorkQueue;
   readonly #corrections: Corrections;
   /** By `keyOfReport`. */
   #observations = new Map<string, Observation>();
   /**
-   * Watches the controller's ConfigurationState, but only while a report is refuted. If that object
-   * is deleted or edited, the reports must be written again.
+   * Watches the controller's ConfigurationState, but only while a reported node has a live kubelet.
+   * If that object is deleted or edited, the reports must be written again.
    */
   #state: Informer<CustomResource> | undefined;
 
-  constructor(options: LeaseWitnessOptions) {
+  constructor(options: KubeletLeaseCheckOptions) {
     this.#options = options;
     this.#reads = new WorkQueue({ ...options, name: "nodeLeases" });
     this.#reads.run((node) => this.#read(node), { concurrency: CONCURRENCY });
@@ -76,8 +77,10 @@ export class LeaseWitness {
     this.#writes.run(() => this.#publish());
   }
 
-  get refuted(): ReportId[] {
-    return [...this.#observations.values()].filter((each) => each.isRefuted).map(({ id }) => id);
+  get reportsWithLiveKubelet(): ReportId[] {
+    return [...this.#observations.values()]
+      .filter((each) => each.isKubeletAlive)
+      .map(({ id }) => id);
   }
 
   /** Sets the current reports, and forgets what was observed about all other reports. */
@@ -85,19 +88,19 @@ export class LeaseWitness {
     const entries = reports.map(({ node, reporter, since }) => {
       const id = { node, reporter, since };
       const key = keyOfReport(id);
-      const fresh = { id, renewals: new Set<string>(), isRefuted: false };
+      const fresh = { id, renewals: new Set<string>(), isKubeletAlive: false };
       return [key, this.#observations.get(key) ?? fresh] as const;
     });
     this.#observations = new Map(entries);
-    if (this.refuted.length > 0) return;
+    if (this.reportsWithLiveKubelet.length > 0) return;
     void this.#state?.stop();
     this.#state = undefined;
   }
 
-  /** Accepts the refutations that any replica has published in these ConfigurationStates. */
+  /** Reads from these ConfigurationStates which kubelets any replica has found to be alive. */
   adopt(states: readonly CustomResource[]): void {
-    const keys = refutedReportsOf(states).map(keyOfReport);
-    this.#refute(keys.flatMap((key) => this.#observations.get(key) ?? []));
+    const keys = reportsWithLiveKubeletOf(states).map(keyOfReport);
+    this.#recordLiveKubelet(keys.flatMap((key) => this.#observations.get(key) ?? []));
   }
 
   /** Reads the node's Lease once, in the background. */
@@ -120,22 +123,22 @@ export class LeaseWitness {
     if (open.length === 0) return "done";
     try {
       const { spec } = await client.get(leases, { namespace: LEASE_NAMESPACE, name: node });
-      for (const { renewals } of open.filter(({ isRefuted }) => !isRefuted)) {
+      for (const { renewals } of open.filter(({ isKubeletAlive }) => !isKubeletAlive)) {
         renewals.add(spec?.renewTime ?? "");
       }
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
-    this.#refute(open.filter(({ renewals }) => renewals.size >= PROVING_RENEWALS));
+    this.#recordLiveKubelet(open.filter(({ renewals }) => renewals.size >= PROVING_RENEWALS));
     return "done";
   }
 
-  #refute(observations: readonly Observation[]): void {
-    if (observations.every(({ isRefuted }) => isRefuted)) return;
-    for (const observation of observations) observation.isRefuted = true;
+  #recordLiveKubelet(observations: readonly Observation[]): void {
+    if (observations.every(({ isKubeletAlive }) => isKubeletAlive)) return;
+    for (const observation of observations) observation.isKubeletAlive = true;
     this.#state ??= this.#watchState();
     this.#writes.addAfter(CONTROLLER_STATE, WRITE_MS);
-    this.#options.onRefuted();
+    this.#options.onKubeletAlive();
   }
 
   #watchState(): Informer<CustomResource> {
@@ -154,13 +157,13 @@ export class LeaseWitness {
   }
 
   get #toPublish(): ReportId[] {
-    return this.refuted
+    return this.reportsWithLiveKubelet
       .toSorted((a, b) => compareText(keyOfReport(a), keyOfReport(b)))
-      .slice(0, MAX_REFUTED_REPORTS);
+      .slice(0, MAX_REPORTS_WITH_LIVE_KUBELET);
   }
 
   #isPublished(states: readonly CustomResource[]): boolean {
-    const published = new Set(refutedReportsOf(states).map(keyOfReport));
+    const published = new Set(reportsWithLiveKubeletOf(states).map(keyOfReport));
     return this.#toPublish.every((id) => published.has(keyOfReport(id)));
   }
 
