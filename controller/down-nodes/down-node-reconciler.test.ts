@@ -77,7 +77,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.serving()).toEqual(["c1"]);
   });
 
-  test("aren't marked as not ready on the report of one speaker, even if it reports all others", async () => {
+  test("aren't marked as not ready if only one speaker reports it, and all others", async () => {
     const cluster = clusterWith("a1", "c1");
     cluster.silent.add("a");
     await cluster.report({ c: ["a", "b"] }, 10_000);
@@ -99,7 +99,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.markedNotReady()).toEqual(expected);
   });
 
-  test("are marked as not ready in a second outage, although a stale report named it all along", async () => {
+  test("are marked as not ready in a second outage, despite a lasting stale report", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.report({ gone: ["a"] });
     await cluster.powerOffA();
@@ -110,7 +110,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked as not ready if its kubelet has reported the Node as not ready before", async () => {
+  test("are marked as not ready if its kubelet has set the Node to not ready before", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.setNode("a", "False");
     await cluster.powerOffA();
@@ -133,7 +133,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked as not ready in a second outage, although the first one ended during a pass", async () => {
+  test("are marked as not ready in a second outage, if the first one ended in a pass", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.powerOffA();
     const list = cluster.client.list.bind(cluster.client);
@@ -152,7 +152,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.markedNotReady()).toEqual(["a1"]);
   });
 
-  test("are marked as not ready in a second outage, although it never answered the probe", async () => {
+  test("are marked as not ready in a second outage, if it never answered the probe", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.silent.add("a");
     await cluster.report({ b: ["a"], c: ["a", "b"] });
@@ -235,7 +235,7 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.markedNotReady()).toEqual(["a119"]);
   });
 
-  test("are marked as not ready although a slice in another namespace calls them not ready", async () => {
+  test("are marked as not ready despite a forged slice that calls them not ready", async () => {
     const cluster = clusterWith("a1", "b1!");
     const slice = await cluster.client.get(endpointSlices, { namespace: "default", name: "web" });
     cluster.client.put(endpointSlices, {

@@ -78,9 +78,7 @@ export class KubeletLeaseCheck {
   }
 
   get reportsWithLiveKubelet(): ReportId[] {
-    return [...this.#observations.values()]
-      .filter((each) => each.isKubeletAlive)
-      .map(({ id }) => id);
+    return [...this.#observations.values()].flatMap((each) => (each.isKubeletAlive ? each.id : []));
   }
 
   /** Sets the current reports, and forgets what was observed about all other reports. */

@@ -148,7 +148,7 @@ describe("the pods of a reported node", () => {
     expect(await cluster.markedNotReady()).toEqual([]);
   });
 
-  test("are marked as not ready within a second of a new ready pod, also in an old controller", async () => {
+  test("are marked as not ready within 1 s of a new ready pod, by an old replica", async () => {
     const cluster = clusterWith("a1", "b1!");
     await cluster.clock.advance(700_000);
     await cluster.powerOffA();

@@ -252,7 +252,7 @@ describe("a pod", () => {
     expect(await cluster.markedNotReady()).toEqual(["a-x7k2p"]);
   });
 
-  test("of a DaemonSet is marked as not ready although another namespace has a namesake", async () => {
+  test("of a DaemonSet is marked as not ready despite a namesake elsewhere", async () => {
     const cluster = await outageAfter(ofDaemonSet("current", "1"), ({ client }) => {
       const copy = <T extends KubeObject>(type: ResourceType<T>, name: typeof A1): void => {
         const object = client.peek(type, name) ?? expect.unreachable();

@@ -22,7 +22,7 @@ export const NODE_DOWN = "NodeDown";
  * The reason of the condition after Herald has marked the pod as ready again. A kubelet sets no
  * reason, so this one shows that Herald made the pod ready.
  */
-const MARKED_READY_AGAIN = "NodeDownMarkRemoved";
+const READY_AGAIN = "NodeDownMarkRemoved";
 
 /**
  * How many pods are handled at the same time. Without a limit, each write would wait for all
@@ -83,7 +83,7 @@ export function nodeDownMessageOf({ status }: Pod): string | undefined {
 
 /** Whether the pod is ready because Herald, and not its kubelet, has marked it as ready again. */
 export function wasMarkedReadyAgain({ status }: Pod): boolean {
-  return status?.conditions?.find(({ type }) => type === "Ready")?.reason === MARKED_READY_AGAIN;
+  return status?.conditions?.find(({ type }) => type === "Ready")?.reason === READY_AGAIN;
 }
 
 /** Whether the kubelet would call the pod ready, going by the rest of its status. */
@@ -112,12 +112,7 @@ export function markPodNotReady(
  * @throws KubeError
  */
 export function markPodReadyAgain(client: KubeClient, pod: Pod, at: string): Promise<boolean> {
-  const condition = {
-    status: "True",
-    reason: MARKED_READY_AGAIN,
-    message: null,
-    lastTransitionTime: at,
-  };
+  const condition = { status: "True", reason: READY_AGAIN, message: null, lastTransitionTime: at };
   return setReady(client, pod, condition);
 }
 

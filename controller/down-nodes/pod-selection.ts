@@ -64,24 +64,20 @@ export function selectPodsToMarkNotReady(node: string, input: SelectionInput): S
     const key = keyOf(service);
     const slices = slicesByService.get(key) ?? [];
     const paths = pathsOf(service, announcersByService.get(key) ?? []);
-    const portsServedElsewhere = paths.map((isReached) => {
+    const portsElsewhere = paths.map((isReached) => {
       const isElsewhere = ({ nodeName = "" }: Endpoint): boolean =>
         isReached(nodeName) && !input.nodesNotUp.has(nodeName);
-      const withReadyPodElsewhere = slices.filter((slice) =>
-        endpointsOf(slice, true).some(isElsewhere),
-      );
-      return new Set(withReadyPodElsewhere.flatMap(portsOf));
+      const serving = slices.filter((slice) => endpointsOf(slice, true).some(isElsewhere));
+      return new Set(serving.flatMap(portsOf));
     });
     for (const slice of slices) {
       const ready = podsOf(slice, node, true);
       const pods = [...ready, ...podsOf(slice, node, false)].map(keyOfPod);
       if (isBalanced(service)) for (const pod of pods) wanted.add(pod);
       const ports = portsOf(slice);
-      const hasReadyPodElsewhere = portsServedElsewhere.every((each) =>
-        ports.every((port) => each.has(port)),
-      );
+      const isReplaceable = portsElsewhere.every((each) => ports.every((port) => each.has(port)));
       const isStateful = keepsState(service, slice);
-      if (hasReadyPodElsewhere && !isStateful) continue;
+      if (isReplaceable && !isStateful) continue;
       for (const pod of pods) indispensable.add(pod);
       if (ready.length === 0) continue;
       if (isStateful) stateful.add(key);

@@ -51,7 +51,7 @@ describe("the vote on which nodes are down", () => {
     expect(verdicts(ready, reportsOf(statusesOf(reports), []))).toBe(expected);
   });
 
-  test("calls a node unreachable when its kubelet was alive during all reports of this silence", () => {
+  test("calls a node unreachable if its kubelet was alive during all present reports", () => {
     const statuses = statusesOf(["a:c", "b:c"]);
     const [first, second] = ["a", "b"].map((reporter) => ({ node: "c", reporter, since }));
     expect.assert(first && second);
