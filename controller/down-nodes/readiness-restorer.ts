@@ -2,7 +2,7 @@
  * Makes pods ready again that Herald has marked as not ready. It does so only while their Node is
  * Ready, in three cases:
  *
- * - The speaker process that the pod's condition names answers again, so the node was only paused or
+ * - The speaker process named in the pod's status answers again, so the node was only paused or
  *   disconnected. After a reboot, the status of the pods is stale, so only the kubelet can say when
  *   they are ready.
  * - The node proves to be unreachable, not down.
@@ -17,6 +17,7 @@ import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import type { SpeakerProcess } from "../../lib/status/speaker-status.ts";
+import { nodesIn, type NodeStates } from "./node-states.ts";
 import {
   forEachPod,
   isReady,
@@ -56,15 +57,6 @@ export interface NodeToRestore {
   readonly mayHaveExemptPodNotReady: boolean;
 }
 
-/** What the controller knows about the nodes. */
-export interface Verdicts {
-  /** The nodes that are down according to both the speakers' vote and the controller's probe. */
-  readonly down: ReadonlySet<string>;
-  /** The nodes that are silent or not ready. A Service can't rely on their pods. */
-  readonly nodesNotUp: ReadonlySet<string>;
-  readonly unreachable: ReadonlySet<string>;
-}
-
 export interface ReadinessRestorerOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -74,7 +66,10 @@ export interface ReadinessRestorerOptions {
   readonly slices: SliceFollower;
   /** Herald's own namespace. */
   readonly namespace: string;
-  readonly verdicts: () => Verdicts;
+  /** The present state of each node. */
+  readonly nodeStates: () => NodeStates;
+  /** The nodes that most speakers can't reach, although nothing indicates that they have failed. */
+  readonly unreachable: () => ReadonlySet<string>;
 }
 
 interface Followed extends NodeToRestore {
@@ -110,12 +105,12 @@ export class ReadinessRestorer {
 
   /** @throws KubeError */
   async #reconcile(name: string): Promise<WorkResult> {
-    const { clock, verdicts } = this.#options;
+    const { clock, nodeStates } = this.#options;
     const node = this.#followed.get(name);
     if (node === undefined) return "done";
     if (clock.now() < node.until) {
       const processId = await this.#ask(node);
-      const isSilent = processId === undefined && verdicts().down.has(name);
+      const isSilent = processId === undefined && nodeStates().get(name)?.kind === "down";
       if (isSilent && !node.mayHaveExemptPodNotReady) return { kind: "retryAfter", ms: ASK_MS };
       const next = await this.#restore(node, processId);
       node.mayHaveExemptPodNotReady = false;
@@ -140,7 +135,7 @@ export class ReadinessRestorer {
 
   /** @throws KubeError */
   async #restore(node: Followed, processId: string | undefined): Promise<WorkResult> {
-    const { client, clock, slices, namespace, verdicts } = this.#options;
+    const { client, clock, slices, namespace, nodeStates, unreachable } = this.#options;
     const [{ items }, workloads, announcers] = await Promise.all([
       client.list(nodes, { fieldSelector: `metadata.name=${node.name}` }),
       readWorkloads(client, new Set([node.name])),
@@ -148,18 +143,16 @@ export class ReadinessRestorer {
     ]);
     // Kubernetes itself keeps the pods of a Node that isn't ready out of Services.
     if (items.every(isNotReady)) return "done";
-    const messageOfSameProcess =
-      processId === undefined ? undefined : nodeDownMessage(node.name, processId);
+    // If a pod's condition names the process that answers now, the node hasn't rebooted.
+    const sameProcess = processId === undefined ? undefined : nodeDownMessage(node.name, processId);
     const ready: Pod[] = [];
     const count = { restored: 0, left: 0 };
-    const { down, nodesNotUp, unreachable } = verdicts();
-    const { allowed, exempt } = selectPodsToMarkNotReady(node.name, {
-      ...workloads,
-      announcers,
-      nodesNotUp,
-    });
+    const isUnreachable = unreachable().has(node.name);
+    const nodesNotUp = nodesIn(nodeStates(), "unavailable", "down");
+    const input = { ...workloads, announcers, nodesNotUp };
+    const { allowed, exempt } = selectPodsToMarkNotReady(node.name, input);
     const exemptKeys = new Set(exempt.map(keyOfPod));
-    const isSilent = processId === undefined && down.has(node.name);
+    const isSilent = processId === undefined && nodeStates().get(node.name)?.kind === "down";
     const endpoints = (isSilent ? exempt : [...allowed, ...exempt]).toSorted(
       (a, b) => Number(a.isReady) - Number(b.isReady),
     );
@@ -168,8 +161,7 @@ export class ReadinessRestorer {
       const pod = await readPod(client, endpoint);
       if (pod !== undefined && isReady(pod) && !endpoint.isReady) ready.push(pod);
       if (pod === undefined || nodeDownMessageOf(pod) === undefined) return;
-      const wasNeverDown =
-        nodeDownMessageOf(pod) === messageOfSameProcess || unreachable.has(node.name);
+      const wasNeverDown = nodeDownMessageOf(pod) === sameProcess || isUnreachable;
       const mustRestore = (wasNeverDown || exemptKeys.has(keyOfPod(endpoint))) && wouldBeReady(pod);
       if (mustRestore && (await markPodReadyAgain(client, pod, rfc3339Seconds(clock.wallMs())))) {
         ready.push(pod);
@@ -190,10 +182,10 @@ export class ReadinessRestorer {
 
   #logRestored(node: string, restored: number, processId: string | undefined): void {
     if (restored === 0) return;
-    const { log, verdicts } = this.#options;
+    const { log, unreachable } = this.#options;
     let why = "its speaker answers again";
     if (processId === undefined) why = "their Services can't do without them";
-    if (verdicts().unreachable.has(node)) why = "the node is only unreachable";
+    if (unreachable().has(node)) why = "the node is only unreachable";
     log.info("downNodePodsUnmarked", {
       msg: `Marked ${restored} pods on node ${node} as ready again, because ${why}`,
       node,
