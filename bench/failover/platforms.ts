@@ -9,7 +9,7 @@ import { eventually } from "../../lab/eventually.ts";
 import { CLIENT, Lab, whyNoLab } from "../../lab/lab.ts";
 import { metricOf } from "../../lab/observers/metrics.ts";
 import { WITHIN, leaderOf } from "../../lab/observers/observe.ts";
-import { Prober } from "../../lab/outages/prober.ts";
+import { FREQUENT_PROBES, RECOVERY_MS, Traffic } from "../../lab/observers/traffic.ts";
 import { advertisement, nodeNamed, pool } from "../../lab/resources.ts";
 import { type BondMode, GUEST, Guest, heraldWithGuest } from "../../test/lab/guest/guest.ts";
 import { BUSY, app } from "../../test/lab/walkthrough/manifests.ts";
@@ -71,15 +71,15 @@ async function useIpvs(guest: Guest): Promise<void> {
 
 /** A client that uses the Service in both families. */
 class Client {
-  readonly #probers: Readonly<Record<Family, Prober>>;
+  readonly #traffic: Readonly<Record<Family, Traffic>>;
 
-  private constructor(probers: Readonly<Record<Family, Prober>>) {
-    this.#probers = probers;
+  private constructor(traffic: Readonly<Record<Family, Traffic>>) {
+    this.#traffic = traffic;
   }
 
   static async start(lab: Lab): Promise<Client> {
-    const start = (address: string): Promise<Prober> =>
-      Prober.start({ lab, address, tcpPort: 80, udpPort: 81 });
+    const start = (address: string): Promise<Traffic> =>
+      Traffic.served(lab, { ...FREQUENT_PROBES, addresses: [address] });
     const [IPv4, IPv6] = await Promise.all([start(VIPS.IPv4), start(VIPS.IPv6)]);
     return new Client({ IPv4, IPv6 });
   }
@@ -89,16 +89,22 @@ class Client {
     await sleep(REST_MS.least + Math.random() * REST_MS.random);
     const since = Date.now();
     await startFault();
-    const gapOf = async (prober: Prober): Promise<number> => {
-      await prober.untilSteady(Date.now() + EFFECT_MS);
-      return prober.attempts().longestGapMs("tcp", since);
+    await sleep(EFFECT_MS);
+    const gapOf = async (traffic: Traffic): Promise<number> => {
+      await traffic.untilServed(RECOVERY_MS);
+      // Unlike `longestGapMs`, the time between two handshakes also shows those that were delayed.
+      const times = traffic
+        .results(0)
+        .opened.filter(({ error }) => error === undefined)
+        .map(({ endedAt }) => endedAt);
+      return Math.max(...times.map((at, i) => (at < since ? 0 : at - (times[i - 1] ?? at))));
     };
-    const [IPv4, IPv6] = await Promise.all([gapOf(this.#probers.IPv4), gapOf(this.#probers.IPv6)]);
+    const [IPv4, IPv6] = await Promise.all([gapOf(this.#traffic.IPv4), gapOf(this.#traffic.IPv6)]);
     return { IPv4, IPv6 };
   }
 
   async stop(): Promise<void> {
-    await Promise.all(Object.values(this.#probers).map((prober) => prober.stop()));
+    await Promise.all(Object.values(this.#traffic).map((traffic) => traffic.stop()));
   }
 }
 

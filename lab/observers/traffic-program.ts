@@ -1,17 +1,26 @@
 /**
- * Uses port 80 of some addresses, and prints an `Attempt` for each new connection, and for each
- * request on an open one. When its standard input ends, it uses each open connection once more, so
- * that no cut stays unnoticed.
+ * Uses some addresses, and prints an `Attempt` for each new connection, each request on an open
+ * one, and each UDP request. When its standard input ends, it uses each open connection once more,
+ * so that no cut stays unnoticed, and waits for the results of all attempts.
  *
  * Usage: `node traffic-program.ts LOAD`, with a complete `Load` as JSON
  */
 import { spawnSync } from "node:child_process";
-import { connect } from "node:net";
+import { createSocket, type Socket } from "node:dgram";
+import { connect, isIPv6 } from "node:net";
+import { setPriority } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { BackendAnswer } from "../kubelet/backend-server.ts";
 import type { Attempt, Load } from "./traffic.ts";
 
 /** After this time, the kernel would repeat its SYN, and then back off. */
 const RECONNECT_MS = 1_000;
+/** A UDP request is lost after this time. On a busy machine, a pod can take seconds to answer. */
+const UDP_TIMEOUT_MS = 5_000;
+/** UDP requests that are overdue by more than this time are left out. */
+const MAX_CATCH_UP_MS = 10;
+/** Room for the UDP answers that arrive while this process is paused. The kernel limits it. */
+const RECEIVE_BUFFER_BYTES = 1 << 20;
 
 const load = JSON.parse(process.argv[2] ?? "") as Required<Load>;
 let isEnding = false;
@@ -19,6 +28,11 @@ process.stdin.resume().on("end", () => (isEnding = true));
 
 for (let slot = 0; slot < load.openConnections; slot++) void keepOpen(slot);
 if (load.perSecond > 0) void openNewConnections();
+if (load.udpPerSecond > 0) {
+  // UDP requests look for outages of milliseconds, which a client that waits for a CPU would miss.
+  setPriority(-15);
+  for (const address of load.addresses) void sendUdpRequests(address);
+}
 
 async function openNewConnections(): Promise<void> {
   for (;;) {
@@ -72,6 +86,42 @@ async function converse(address: string, slot: number): Promise<void> {
   }
 }
 
+/** Sends numbered requests from each socket in turn. The backend's answer repeats the number. */
+async function sendUdpRequests(address: string): Promise<void> {
+  const pending = new Map<string, (error?: string) => void>();
+  const sockets = Array.from({ length: load.udpSockets }, () =>
+    openUdpSocket(address, ({ echo = "" }) => pending.get(echo)?.()),
+  );
+  let dueAt = performance.now();
+  for (let count = 0; ; count++) {
+    if (isEnding) return;
+    const request = String(count);
+    const sentAt = Date.now();
+    const finish = (error?: string): void => {
+      clearTimeout(timer);
+      if (pending.delete(request)) print({ address, isUdp: true, sentAt, error });
+    };
+    // After a pause of this process, timers run before the events of sockets.
+    const timer = setTimeout(() => setImmediate(finish, "timeout"), UDP_TIMEOUT_MS);
+    pending.set(request, finish);
+    sockets[count % sockets.length]?.send(request, load.udpPort, address);
+    // A late timer must not lower the rate, and a long pause must not cause a burst.
+    dueAt = Math.max(dueAt + 1000 / load.udpPerSecond, performance.now() - MAX_CATCH_UP_MS);
+    const waitMs = dueAt - performance.now();
+    if (waitMs > 0) await sleep(waitMs);
+  }
+}
+
+function openUdpSocket(address: string, onAnswer: (answer: BackendAnswer) => void): Socket {
+  const type = isIPv6(address) ? "udp6" : "udp4";
+  const socket = createSocket({ type, recvBufferSize: RECEIVE_BUFFER_BYTES });
+  socket.on("message", (message) => onAnswer(JSON.parse(message.toString()) as BackendAnswer));
+  // A request that can't be sent runs into its timeout.
+  socket.on("error", () => undefined);
+  // Only the timers of pending requests keep the process alive.
+  return socket.unref();
+}
+
 /** Each step has a timeout in ms, and returns why it failed, or undefined. */
 interface Connection {
   established(timeoutMs: number): Promise<string | undefined>;
@@ -81,7 +131,7 @@ interface Connection {
 
 /** `node:http` would silently replace a connection that is reset between two requests. */
 function dial(host: string): Connection {
-  const socket = connect({ host, port: 80, noDelay: true }).setEncoding("utf8");
+  const socket = connect({ host, port: load.port, noDelay: true }).setEncoding("utf8");
   const failure = Promise.withResolvers<string>();
   let step = Promise.withResolvers<string | undefined>();
   let answer = "";
@@ -115,6 +165,6 @@ function dial(host: string): Connection {
   };
 }
 
-function print(attempt: Attempt): void {
-  process.stdout.write(`${JSON.stringify(attempt)}\n`);
+function print(attempt: Omit<Attempt, "endedAt">): void {
+  process.stdout.write(`${JSON.stringify({ ...attempt, endedAt: Date.now() })}\n`);
 }

@@ -1,13 +1,18 @@
-/** A client that opens new connections all the time, keeps others open, and counts their cuts. */
+/**
+ * A client that opens new connections all the time, keeps others open, sends UDP requests, and
+ * counts what fails.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
 import { ClientProgram } from "./client-program.ts";
 
-/** What the client does. All connections go to port 80. `DEFAULTS` has the defaults. */
+/** What the client does. `DEFAULTS` has the defaults. */
 export interface Load {
   readonly addresses: readonly string[];
+  /** The TCP port of all connections. */
+  readonly port?: number;
   /** New connections per second, to each address. */
   readonly perSecond?: number;
   /** HTTP requests on each new connection. With 0, a busy server doesn't look like an outage. */
@@ -24,9 +29,15 @@ export interface Load {
   readonly forgetsNeighbors?: boolean;
   /** The client counts as served after this time without a failure of a new connection. */
   readonly quietMs?: number;
+  /** UDP requests per second, to each address. One without an answer for 5 s is lost. */
+  readonly udpPerSecond?: number;
+  readonly udpPort?: number;
+  /** Sockets that send the UDP requests. A router can choose another next hop for each. */
+  readonly udpSockets?: number;
 }
 
 const DEFAULTS = {
+  port: 80,
   perSecond: 0,
   requests: 1,
   timeoutMs: 1_000,
@@ -35,15 +46,36 @@ const DEFAULTS = {
   pauseMs: 500,
   forgetsNeighbors: false,
   quietMs: 2_000,
+  udpPerSecond: 0,
+  udpPort: 81,
+  udpSockets: 1,
 };
 
-/** A new connection, or a request on an open one. */
+/**
+ * A load that finds short outages: a TCP handshake every 20 ms, and a UDP request every 10 ms. A
+ * handshake times out before the kernel repeats its SYN, so one lost packet is a failure.
+ */
+export const FREQUENT_PROBES = {
+  perSecond: 50,
+  requests: 0,
+  timeoutMs: 900,
+  quietMs: 1_000,
+  udpPerSecond: 100,
+} as const;
+
+/** A timeout for `untilServed`, for a fault after which Herald must restore the Service. */
+export const RECOVERY_MS = 60_000;
+
+/** A new connection, a request on an open one, or a UDP request. */
 export interface Attempt {
   readonly address: string;
   /** The number of the open connection, from 0. Absent for a new one. */
   readonly slot?: number;
+  readonly isUdp?: boolean;
   /** Unix ms. All addresses get their new connections at the same time. */
   readonly sentAt: number;
+  /** When it succeeded or failed (Unix ms). */
+  readonly endedAt: number;
   readonly error?: string | undefined;
   /** The connection had worked before this error. */
   readonly isCut?: boolean;
@@ -51,6 +83,8 @@ export interface Attempt {
 
 /** Timeout on a busy machine. */
 const PATIENCE_MS = 180_000;
+/** The share of `udpPerSecond` that must get answers. On a busy machine, the client sends less. */
+const MIN_UDP_SHARE = 0.2;
 
 export class Traffic {
   readonly #program: ClientProgram<Attempt>;
@@ -84,19 +118,23 @@ export class Traffic {
   }
 
   /**
-   * Waits until the new connections of `quietMs` have all worked. Only those after this call count.
+   * Waits until the new connections of `quietMs` have all worked, and UDP requests of that time
+   * have answers. Only the attempts after this call count.
    *
    * @throws Error after the timeout
    */
   async untilServed(timeoutMs = PATIENCE_MS): Promise<void> {
-    const { addresses, perSecond, quietMs } = this.#load;
+    const { addresses, perSecond, udpPerSecond, quietMs } = this.#load;
     const count = Math.ceil((quietMs / 1000) * perSecond) * addresses.length;
+    const minUdpAnswers = MIN_UDP_SHARE * (quietMs / 1000) * udpPerSecond * addresses.length;
     const since = Date.now();
     await this.#program.until(() => this.results(since).opened.length >= count, PATIENCE_MS);
     await eventually(
       () => {
         const failed = this.results(since).opened.slice(-count).filter(hasFailed);
         assert.ok(failed.length === 0, `no connection to ${addressesOf(failed)}`);
+        const { udpRequests, udpLost } = this.results(Math.max(since, Date.now() - quietMs));
+        assert.ok(udpRequests.length - udpLost.length >= minUdpAnswers, "too few UDP answers");
       },
       { timeoutMs, intervalMs: 100, what: "the client to be served" },
     );
@@ -142,11 +180,16 @@ export class TrafficResults {
   readonly failed: readonly Attempt[];
   /** The client reconnects, so there can be more cuts than open connections. */
   readonly cuts: readonly Attempt[];
+  /** The UDP requests that were answered or lost. Before `stop`, others can still be pending. */
+  readonly udpRequests: readonly Attempt[];
+  readonly udpLost: readonly Attempt[];
 
   constructor(attempts: readonly Attempt[]) {
-    this.opened = attempts.filter(({ slot }) => slot === undefined);
+    this.opened = attempts.filter(({ slot, isUdp }) => slot === undefined && isUdp !== true);
     this.failed = this.opened.filter(hasFailed);
     this.cuts = attempts.filter(({ isCut }) => isCut === true);
+    this.udpRequests = attempts.filter(({ isUdp }) => isUdp === true);
+    this.udpLost = this.udpRequests.filter(hasFailed);
   }
 
   /** When the last new connection that failed began (Unix ms). -Infinity if none failed. */
@@ -176,10 +219,12 @@ export class TrafficResults {
 
   toString(): string {
     const errors = new Set([...this.failed, ...this.cuts].map(({ error }) => error));
+    const udp = `; ${this.udpLost.length} of ${this.udpRequests.length} UDP requests were lost`;
     return (
       `${this.failed.length} of ${this.opened.length} new connections failed, ` +
       `all of them for ${this.longestGapMs} ms; ${this.cuts.length} open connections were cut` +
-      (errors.size === 0 ? "" : ` (${[...errors].join(", ")})`)
+      (errors.size === 0 ? "" : ` (${[...errors].join(", ")})`) +
+      (this.udpRequests.length === 0 ? "" : udp)
     );
   }
 }

@@ -4,8 +4,13 @@ import { eventually } from "../../lab/eventually.ts";
 import type { Leadership } from "../../lab/observers/leaders.ts";
 import { metricOf } from "../../lab/observers/metrics.ts";
 import { untilAnswerFrom } from "../../lab/observers/observe.ts";
+import {
+  FREQUENT_PROBES,
+  RECOVERY_MS,
+  Traffic,
+  type TrafficResults,
+} from "../../lab/observers/traffic.ts";
 import { AnswerWatch, type AnswersSeen, turnsOf } from "../../lab/outages/answer-watch.ts";
-import { type Attempts, type Protocol, Prober } from "../../lab/outages/prober.ts";
 import type { KindLab } from "./kind-lab.ts";
 
 /** The leaders, by name of the Service. */
@@ -13,9 +18,6 @@ export type Leaders = ReadonlyMap<string, Leadership>;
 
 /** Timeout for starting pods on a busy machine. */
 export const BUDGET = { timeoutMs: 180_000 } as const;
-
-/** Ports of the Services. */
-const PORTS = { tcpPort: 80, udpPort: 81 } as const;
 
 /**
  * Waits until the speakers of these nodes (by default, all) consider exactly the other speakers
@@ -40,7 +42,7 @@ export async function expectMembers(
 /** The results of one Service's client. */
 export interface ServiceUse {
   readonly name: string;
-  readonly attempts: Attempts;
+  readonly attempts: TrafficResults;
   readonly answers: AnswersSeen;
   /**
    * Nodes that answered, in order. Nodes that gave way after a moment are left out, because during
@@ -57,7 +59,7 @@ const CONTEST_LIMIT_MS = 1000;
 
 interface User {
   readonly name: string;
-  readonly prober: Prober;
+  readonly traffic: Traffic;
   readonly watch: AnswerWatch;
 }
 
@@ -80,7 +82,8 @@ export class Clients {
       [...leaders].map(async ([name, { address, node }]) => {
         const watch = await AnswerWatch.start(lab, address);
         await untilAnswerFrom(lab, address, node);
-        return { name, prober: await Prober.start({ lab, address, ...PORTS }), watch };
+        const traffic = await Traffic.served(lab, { ...FREQUENT_PROBES, addresses: [address] });
+        return { name, traffic, watch };
       }),
     );
     return new Clients(lab, users);
@@ -88,8 +91,7 @@ export class Clients {
 
   /** Waits for a second in which all Services answer. */
   async untilSteady(): Promise<void> {
-    const since = Date.now();
-    for (const { prober } of this.#users) await prober.untilSteady(since);
+    await Promise.all(this.#users.map(({ traffic }) => traffic.untilServed(RECOVERY_MS)));
   }
 
   /**
@@ -107,8 +109,8 @@ export class Clients {
       ),
     );
     const seen = await Promise.all(
-      this.#users.map(async ({ name, prober, watch }) => {
-        const [attempts, answers] = await Promise.all([prober.stop(), watch.stop()]);
+      this.#users.map(async ({ name, traffic, watch }) => {
+        const [attempts, answers] = await Promise.all([traffic.stop(), watch.stop()]);
         return {
           name,
           attempts,
@@ -123,16 +125,9 @@ export class Clients {
 }
 
 function describeUse({ name, attempts, answers, turns }: ServiceUse): string {
-  const gap = (protocol: "udp" | "tcp"): string =>
-    `${Math.round(attempts.longestGapMs(protocol, 0))} ms`;
-  const lost = (protocol: "udp" | "tcp"): string =>
-    `${attempts.failed(protocol)} of ${attempts.count(protocol)}`;
   return (
-    `${name} by ${turns.join(" -> ")}; ` +
-    `lost ${lost("udp")} UDP requests and ${lost("tcp")} new connections; ` +
-    `longest gap between answers: UDP ${gap("udp")}, TCP ${gap("tcp")}, ` +
-    `ARP ${Math.round(answers.longestGapMs)} ms (asked every 100 ms); ` +
-    `the client itself was paused for at most ${Math.round(attempts.longestStallMs(0))} ms`
+    `${name} by ${turns.join(" -> ")}; ${String(attempts)}; ` +
+    `longest gap between ARP answers: ${Math.round(answers.longestGapMs)} ms (asked every 100 ms)`
   );
 }
 
@@ -142,19 +137,8 @@ function describeUse({ name, attempts, answers, turns }: ServiceUse): string {
  */
 const LOST_CONNECTIONS = 0.01;
 
-/** No UDP request was lost. If checked, no more new connections failed than without Herald. */
-export function expectNothingLost(
-  seen: readonly ServiceUse[],
-  protocols: readonly Protocol[] = ["udp"],
-): void {
-  const lost = seen.flatMap((use) =>
-    protocols.flatMap((protocol) =>
-      use.attempts.failed(protocol) > mayLose(use, protocol) ? [describeUse(use)] : [],
-    ),
-  );
-  assert.deepEqual(lost, [], lost.join("\n"));
-}
-
-function mayLose({ attempts }: ServiceUse, protocol: Protocol): number {
-  return protocol === "udp" ? 0 : Math.ceil(LOST_CONNECTIONS * attempts.count(protocol));
+/** @throws AssertionError if more new connections failed than would without Herald. */
+export function expectConnectionsServed(use: ServiceUse): void {
+  const { failed, opened } = use.attempts;
+  assert.ok(failed.length <= Math.ceil(LOST_CONNECTIONS * opened.length), describeUse(use));
 }

@@ -12,7 +12,7 @@ import {
 } from "../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../lab/resources.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
-import { Clients, type ServiceUse, expectNothingLost } from "./clients.ts";
+import { Clients, type ServiceUse, expectConnectionsServed } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { type KindLab, NODE2 } from "./kind-lab.ts";
 import { backends, rolledOut } from "./workloads.ts";
@@ -250,7 +250,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     );
     // The client's UDP socket is one flow. kube-proxy sends it to the same pod until that pod is
     // gone, so its losses have another reason.
-    expectNothingLost([use], ["tcp"]);
+    expectConnectionsServed(use);
     expectTurns(use, [node]);
   });
 

@@ -16,7 +16,7 @@ import {
   type Sample,
   whyNoPrometheus,
 } from "../../../lab/observers/prometheus.ts";
-import { Prober } from "../../../lab/outages/prober.ts";
+import { FREQUENT_PROBES, Traffic } from "../../../lab/observers/traffic.ts";
 import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 import { alertRules, scrapeJobOfGuide } from "../../chart/monitoring.ts";
 import { withSkipReason } from "../../skip-reason.ts";
@@ -34,6 +34,7 @@ const MOVES = 3;
 const RESTARTS = 4;
 /** Enough sockets to use every node. */
 const SOCKETS = 25;
+const LOAD = { ...FREQUENT_PROBES, udpSockets: SOCKETS };
 
 /** Nodes that answer for the Service "web" on the local network. */
 async function leaders(lab: Lab): Promise<string[]> {
@@ -131,13 +132,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
       test("new timers and a session that fails lose no request", async () => {
         await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
         await expectAnswer(CLIENT);
-        const prober = await Prober.start({
-          lab: lab(),
-          address: SERVICE,
-          tcpPort: 80,
-          udpPort: 81,
-          udpSockets: SOCKETS,
-        });
+        const traffic = await Traffic.served(lab(), { ...LOAD, addresses: [SERVICE] });
         const before = await sessions(lab());
         // No router answers on this interface, only other nodes.
         await lab().apply(
@@ -169,7 +164,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
           ...WITHIN,
           what: "the same sessions as before",
         });
-        assert.equal((await prober.stop()).failed("udp"), 0);
+        assert.equal((await traffic.stop()).udpLost.length, 0);
 
         // This needs other sessions.
         await patch(lab(), "bgppeer/router", {
@@ -206,13 +201,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
           return hops.join();
         };
         let node = await eventually(oneHop, { ...WITHIN, what: "a route to the pod" });
-        const prober = await Prober.start({
-          lab: lab(),
-          address,
-          tcpPort: 80,
-          udpPort: 81,
-          udpSockets: SOCKETS,
-          udpHundreds: 4,
+        const traffic = await Traffic.served(lab(), {
+          ...LOAD,
+          addresses: [address],
+          udpPerSecond: 400,
         });
         for (let moves = 0; moves < MOVES; moves++) {
           await lab().kubectl(["delete", "pods", "-n", "default", "-l", "app=mover"]);
@@ -226,12 +218,9 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             { ...WITHIN, what: "a route to the new pod alone" },
           );
         }
-        const attempts = await prober.stop();
-        console.log(
-          `pod moves: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ` +
-            `${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
-        );
-        assert.equal(attempts.failed("udp"), 0);
+        const results = await traffic.stop();
+        console.log(`pod moves: ${String(results)}`);
+        assert.equal(results.udpLost.length, 0);
       });
 
       test("each node gets traffic in proportion to its pods", async () => {
@@ -257,13 +246,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
       });
 
       test("graceful restart: crashes of speakers lose no UDP request", async () => {
-        const prober = await Prober.start({
-          lab: lab(),
-          address: SERVICE,
-          tcpPort: 80,
-          udpPort: 81,
-          udpSockets: SOCKETS,
-          udpHundreds: 2,
+        const traffic = await Traffic.served(lab(), {
+          ...LOAD,
+          addresses: [SERVICE],
+          udpPerSecond: 200,
         });
         for (let restarts = 0; restarts < RESTARTS; restarts++) {
           const node = lab().nodes[restarts % lab().nodes.length] ?? "";
@@ -286,15 +272,11 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             { ...WITHIN, what: `new sessions of ${node}` },
           );
         }
-        const attempts = await prober.stop();
-        console.log(
-          `${RESTARTS} restarts of speakers: ` +
-            `${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ` +
-            `${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
-        );
+        const results = await traffic.stop();
+        console.log(`${RESTARTS} restarts of speakers: ${String(results)}`);
         // The NAT of the nodes loses about one of 100 short connections in such a long run, also
         // without Herald.
-        assert.equal(attempts.failed("udp"), 0);
+        assert.equal(results.udpLost.length, 0);
       });
 
       test("a wrong ASN is reported where the user looks", async () => {

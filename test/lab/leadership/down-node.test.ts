@@ -12,14 +12,15 @@ import { LATE_ANNOTATION } from "../../../lab/kubelet/pods.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
-import { Prober } from "../../../lab/outages/prober.ts";
+import { FREQUENT_PROBES, RECOVERY_MS, Traffic } from "../../../lab/observers/traffic.ts";
 import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { app, deployment, service } from "../walkthrough/manifests.ts";
 import { BUDGET, expectMembers, membersOf } from "./scene.ts";
 
-const WEB = { address: "172.20.250.10", tcpPort: 80, udpPort: 443 };
+const VIP = "172.20.250.10";
+const LOAD = { ...FREQUENT_PROBES, addresses: [VIP], udpPort: 443 };
 const NAMESPACE = "metallb-system";
 
 describeOnLab(
@@ -27,7 +28,7 @@ describeOnLab(
   { name: "downnode", nodes: 3, nodeGraceSeconds: 3_600 },
   (lab) => {
     beforeAll(async () => {
-      const annotations = { "metallb.io/loadBalancerIPs": WEB.address };
+      const annotations = { "metallb.io/loadBalancerIPs": VIP };
       await lab().apply(
         pool("main", ["172.20.250.10-172.20.250.60"]) +
           advertisement("all") +
@@ -61,10 +62,11 @@ describeOnLab(
       await lab().dropMatching([]);
       await expectMembers(lab(), lab().nodes);
 
-      const prober = await Prober.start({ lab: lab(), ...WEB });
+      const traffic = await Traffic.served(lab(), LOAD);
       await lab().silenceSwitch(4_000);
-      await prober.untilSteady(Date.now() + 4_000);
-      await prober.stop();
+      await pause(4_000);
+      await traffic.untilServed(RECOVERY_MS);
+      await traffic.stop();
       await expectMembers(lab(), lab().nodes);
       assert.equal(marksOf(lab()), before);
     });
@@ -126,12 +128,12 @@ describeOnLab(
       const move = await lab().herald(["move", "web", victim, "--yes"]);
       assert.equal(move.code, 0, move.stderr);
 
-      const prober = await Prober.start({ lab: lab(), ...WEB });
+      const traffic = await Traffic.served(lab(), LOAD);
       const cutApiConnections = await prepareApiCut(lab(), others);
       const offAt = Date.now();
       await Promise.all([lab().powerOff(victim), cutApiConnections()]);
-      await prober.untilSteady(offAt);
-      const lastMs = (await prober.stop()).lastFailureAt("tcp") - offAt;
+      await traffic.untilServed(RECOVERY_MS);
+      const lastMs = (await traffic.stop()).lastFailureAt - offAt;
       console.log(`the last connection failed ${Math.round(lastMs)} ms after the power cut`);
       await expectReadyOn(lab(), "web", others);
       await expectReadyOn(lab(), "primary", [victim]);

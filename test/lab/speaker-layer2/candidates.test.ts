@@ -26,7 +26,7 @@ import {
   setNetworkUnavailable,
   untilAnswerFrom,
 } from "../../../lab/observers/observe.ts";
-import { Prober } from "../../../lab/outages/prober.ts";
+import { FREQUENT_PROBES, RECOVERY_MS, Traffic } from "../../../lab/observers/traffic.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../../lib/placement/exclusion-label.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
@@ -351,7 +351,7 @@ describeOnLab(
       const address = await expectAddress(lab(), BUSY.name);
       const first = await answeringLeader(lab(), BUSY.name, address);
       const [second = "", third = ""] = lab().nodes.filter((node) => node !== first);
-      const prober = await Prober.start({ lab: lab(), address, tcpPort: 80, udpPort: 81 });
+      const traffic = await Traffic.served(lab(), { ...FREQUENT_PROBES, addresses: [address] });
       const move = async (node: string): Promise<void> => {
         const { code, stdout, stderr } = await lab().herald(["move", BUSY.name, node, "--yes"]);
         assert.equal(code, 0, stdout + stderr);
@@ -360,19 +360,16 @@ describeOnLab(
       };
       for (const node of [second, third]) {
         await move(node);
-        await prober.untilSteady(Date.now());
+        await traffic.untilServed(RECOVERY_MS);
       }
       await lab().kubectl(["label", "node", third, `${EXCLUDE_LABEL}=`]);
       await answererOtherThan(lab(), BUSY.name, address, [third]);
       await lab().kubectl(["label", "node", third, `${EXCLUDE_LABEL}-`]);
       await move(third);
-      await prober.untilSteady(Date.now());
-      const seen = await prober.stop();
-      console.log(
-        `four moves: ${seen.failed("tcp")} of ${seen.count("tcp")} new connections failed, ` +
-          `${seen.failed("udp")} of ${seen.count("udp")} UDP requests had no answer`,
-      );
-      assert.equal(seen.failed("tcp"), 0);
+      await traffic.untilServed(RECOVERY_MS);
+      const seen = await traffic.stop();
+      console.log(`four moves: ${String(seen)}`);
+      assert.equal(seen.failed.length, 0);
     });
   },
 );

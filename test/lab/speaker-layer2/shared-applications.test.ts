@@ -14,7 +14,7 @@ import {
   untilAnswerFrom,
   WITHIN,
 } from "../../../lab/observers/observe.ts";
-import { Prober } from "../../../lab/outages/prober.ts";
+import { FREQUENT_PROBES, Traffic } from "../../../lab/observers/traffic.ts";
 import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { Bird, nextHops } from "../bgp/routers.ts";
@@ -86,11 +86,11 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     }
   }
 
-  async function probe(name: App): Promise<Prober> {
-    const ports = { tcpPort: PORTS[name], udpPort: PORTS[name] + 1 };
-    const prober = await Prober.start({ lab: lab(), address: ON_LINK[0], ...ports });
-    onTestFinished(async () => void (await prober.stop()));
-    return prober;
+  async function probe(name: App): Promise<Traffic> {
+    const load = { addresses: [ON_LINK[0]], port: PORTS[name], udpPort: PORTS[name] + 1 };
+    const traffic = await Traffic.served(lab(), { ...FREQUENT_PROBES, ...load });
+    onTestFinished(async () => void (await traffic.stop()));
+    return traffic;
   }
 
   const untilUnserved = (name: App): Promise<void> =>
@@ -114,20 +114,19 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     await untilServed("ingress", ON_LINK);
 
     const [git, ingress] = await Promise.all([probe("git"), probe("ingress")]);
-    const since = Date.now();
     await runOn("ingress", "node3");
     await untilAnswerFrom(lab(), ON_LINK[0], "node3");
     await untilServed("ingress", ON_LINK);
     await untilOldPodIsGone("ingress");
     // Git's client stops before Git's update. conntrack keeps its UDP flow on the old pod, so it
     // would lose packets when that pod ends, with any load balancer.
-    assert.equal((await git.stop()).failedSince("udp", since), 0);
+    assert.equal((await git.stop()).udpLost.length, 0);
 
     await runOn("git", "node1");
     await untilOldPodIsGone("git");
     await untilServed("git", ON_LINK);
     await untilAnswerFrom(lab(), ON_LINK[0], "node3");
-    assert.equal((await ingress.stop()).failedSince("udp", since), 0);
+    assert.equal((await ingress.stop()).udpLost.length, 0);
   });
 
   test("without a common node, the older Service is served, and the other says why", async () => {
@@ -135,8 +134,7 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     await Promise.all([runOn("ingress", "node1"), runOn("early", "node2")]);
     await expose("ingress", ON_LINK);
     await untilServed("ingress", ON_LINK);
-    const prober = await probe("ingress");
-    const since = Date.now();
+    const traffic = await probe("ingress");
     // The newcomer's name sorts first.
     await expose("early", ON_LINK);
     await untilUnserved("early");
@@ -144,7 +142,7 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
 
     await runOn("early", "node1");
     await untilServed("early", ON_LINK);
-    assert.equal((await prober.stop()).failedSince("udp", since), 0);
+    assert.equal((await traffic.stop()).udpLost.length, 0);
   });
 
   test("the other Service survives the node of the Local pod, without the API server", async () => {

@@ -23,7 +23,7 @@ import {
   untilAnswerFrom,
   untilCaptured,
 } from "../../../lab/observers/observe.ts";
-import { Prober } from "../../../lab/outages/prober.ts";
+import { FREQUENT_PROBES, RECOVERY_MS, Traffic } from "../../../lab/observers/traffic.ts";
 import { Bird, fileOfGuide, nextHops } from "../bgp/routers.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { BUSY, POOL_FILE, app, deployment, service } from "./manifests.ts";
@@ -237,32 +237,31 @@ const GAP_LIMIT_MS = 3_000;
 interface Busy {
   readonly address: string;
   readonly leader: string;
-  readonly prober: Prober;
+  readonly traffic: Traffic;
 }
 
 /** A Service whose pods survive the failure of any node, and a client that uses it all the time. */
 async function busyService(lab: Lab): Promise<Busy> {
   await lab.apply(app(BUSY));
   const address = await expectAddress(lab, "busy");
-  const [prober, leader] = await Promise.all([
-    Prober.start({ lab, address, tcpPort: 80, udpPort: 81 }),
+  const [traffic, leader] = await Promise.all([
+    Traffic.served(lab, { ...FREQUENT_PROBES, addresses: [address] }),
     answeringLeader(lab, "busy", address),
   ]);
-  return { address, leader, prober };
+  return { address, leader, traffic };
 }
 
 async function powerLost(lab: Lab): Promise<void> {
-  const { address, leader, prober } = await busyService(lab);
-  const since = Date.now();
+  const { address, leader, traffic } = await busyService(lab);
   await lab.powerOff(leader);
   onTestFailed(() => lab.restore(leader));
   const [next] = await Promise.all([
     answererOtherThan(lab, "busy", address, [leader]),
-    prober.untilSteady(Date.now()),
+    traffic.untilServed(RECOVERY_MS),
   ]);
   // While a pod is paused, its kernel accepts TCP connections, but UDP answers wait for the pod.
-  const gap = prober.attempts().longestSilenceMs("tcp", since);
-  assert.ok(gap < GAP_LIMIT_MS, `one short gap, not ${Math.round(gap)} ms`);
+  const gap = traffic.results().longestGapMs;
+  assert.ok(gap < GAP_LIMIT_MS, `one short gap, not ${gap} ms`);
   await eventually(
     async () => {
       const events = await eventsOf(lab, "busy");
@@ -289,13 +288,12 @@ async function powerLost(lab: Lab): Promise<void> {
     assert.equal(await leaderOf(lab, "busy"), next, "nothing moves when the node returns");
     await untilAnswerFrom(lab, address, next);
   };
-  await Promise.all([prober.untilSteady(Date.now()), stays()]);
-  await prober.stop();
+  await Promise.all([traffic.untilServed(RECOVERY_MS), stays()]);
+  await traffic.stop();
 }
 
 async function replacedSpeaker(lab: Lab): Promise<void> {
-  const { address, leader, prober } = await busyService(lab);
-  const since = Date.now();
+  const { address, leader, traffic } = await busyService(lab);
   const speakers = ["-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=speaker"];
   const podOf = async (): Promise<string> =>
     (
@@ -319,18 +317,11 @@ async function replacedSpeaker(lab: Lab): Promise<void> {
   });
   await Promise.all([
     expectStays(lab, { name: "busy", address, node: leader }),
-    prober.untilSteady(Date.now()),
+    traffic.untilServed(RECOVERY_MS),
   ]);
-  const seen = await prober.stop();
-  const lost = { udp: seen.failedSince("udp", since), tcp: seen.failedSince("tcp", since) };
-  const summary =
-    `${lost.udp} of ${seen.count("udp")} UDP requests ` +
-    `and ${lost.tcp} of ${seen.count("tcp")} new connections failed`;
-  assert.deepEqual(
-    lost,
-    { udp: 0, tcp: 0 },
-    `${summary}; the client itself stood still for ${Math.round(seen.longestStallMs(since))} ms`,
-  );
+  const seen = await traffic.stop();
+  const lost = { udp: seen.udpLost.length, tcp: seen.failed.length };
+  assert.deepEqual(lost, { udp: 0, tcp: 0 }, String(seen));
   await lab.kubectl(["delete", "service", "busy", "-n", "default", "--wait=false"]);
 }
 
