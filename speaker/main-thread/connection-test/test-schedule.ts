@@ -9,9 +9,8 @@
  *      3 s  It ends with Refused, which is a new failure   8 s  RETRY_MS.newFailure
  *      8 s  A test starts                                 68 s  INTERVAL_MS
  *      9 s  It ends with Refused again                    39 s  RETRY_MS.sameFailure
- *     20 s  The Service's pods change                   22.5 s  CHANGE_DELAY_MS
- *
- * 22.5 s A test starts, and ends with Connected 82.5 s INTERVAL_MS
+ *     20 s  The Service's pods change                     23 s  CHANGE_DELAY_MS
+ *     23 s  A test starts, and ends with Connected        83 s  INTERVAL_MS
  *
  * Every speaker keeps the deadlines of all Services, because it can become their tester at any
  * time. A rate limit delays the tests if too many are due.
