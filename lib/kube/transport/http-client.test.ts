@@ -10,7 +10,7 @@ import { FakeClock } from "../../runtime/clock-fake.ts";
 import { type Clock, systemClock } from "../../runtime/clock.ts";
 import type { KubeClient } from "../client.ts";
 import { nodes } from "../objects.ts";
-import { createKubeClient } from "./http-client.ts";
+import { createKubeClient, loadKubeConfig } from "./http-client.ts";
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
@@ -312,4 +312,12 @@ describe("HTTP client", () => {
     code = 0;
     await expect(client.probe(20)).rejects.toMatchObject({ code: 0, reason: "Timeout" });
   });
+});
+
+test("the error about a kubeconfig with invalid YAML doesn't quote its token", () => {
+  const folder = mkdtempSync(join(tmpdir(), "herald-kubeconfig-"));
+  cleanups.push(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "config");
+  writeFileSync(file, "users:\n- name: a\n  user:\n    token: secret\n   x: [\n");
+  expect(() => loadKubeConfig({ file })).toThrow(/^bad indentation of a mapping entry \(5:4\)$/);
 });

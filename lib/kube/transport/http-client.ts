@@ -1,5 +1,6 @@
 /** The Kubernetes API client: six verbs and a probe, as JSON over `http-connection.ts`. */
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
+import { messageOf } from "../../error-message.ts";
 import { nonEmpty } from "../../non-empty.ts";
 import { systemRandom, type Random } from "../../runtime/random.ts";
 import {
@@ -75,8 +76,13 @@ const PATIENCE = 6;
  */
 export function loadKubeConfig({ file, context }: KubeConfigSource = {}): KubeConfig {
   const kubeConfig = new KubeConfig();
-  if (file === undefined) kubeConfig.loadFromDefault();
-  else kubeConfig.loadFromFile(file);
+  try {
+    if (file === undefined) kubeConfig.loadFromDefault();
+    else kubeConfig.loadFromFile(file);
+  } catch (error) {
+    // After its first line, a YAML error quotes the lines around the mistake, such as a token.
+    throw new Error(messageOf(error).split("\n")[0], { cause: error });
+  }
   if (context !== undefined && kubeConfig.getContextObject(context) === null) {
     throw new Error(`The kubeconfig has no context ${JSON.stringify(context)}`);
   }
