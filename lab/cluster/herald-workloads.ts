@@ -22,8 +22,6 @@ export interface HeraldOptions {
   readonly controllerArgs?: readonly string[];
   /** More flags for every speaker. */
   readonly speakerArgs?: readonly string[];
-  /** Whether the speakers use the membership protocol. The default is true, as in the chart. */
-  readonly membership?: boolean;
   /** Changes for the speakers of some nodes, by name of the node. */
   readonly speakerOverrides?: Readonly<Record<string, ProgramOverride>>;
   /** The same for the controllers. */
@@ -146,20 +144,19 @@ function workload(
 ): unknown {
   const isSpeaker = component === "speaker";
   const labels = { [NAME_LABEL]: "herald", [COMPONENT_LABEL]: component };
-  const takesPart = isSpeaker && options.membership !== false;
   const env: unknown[] = Object.entries(options.env ?? {}).map(([name, value]) => ({
     name,
     value,
   }));
-  if (takesPart) env.push(...membershipEnvironment(labels));
+  if (isSpeaker) env.push(...membershipEnvironment(labels));
   const overrides = isSpeaker ? options.speakerOverrides : options.controllerOverrides;
   const resources = isSpeaker ? options.speakerResources : options.controllerResources;
   const annotations =
     overrides === undefined ? {} : { [OVERRIDES_ANNOTATION]: JSON.stringify(overrides) };
-  const mounts = takesPart
+  const mounts = isSpeaker
     ? { volumeMounts: [{ name: "memberlist", mountPath: SECRET_PATH }] }
     : {};
-  const volumes = takesPart
+  const volumes = isSpeaker
     ? { volumes: [{ name: "memberlist", secret: { secretName: SECRET_NAME } }] }
     : {};
   return {

@@ -12,7 +12,7 @@ interface FlagBase {
   readonly env?: string;
   /** Accepted only so that MetalLB's manifests work, and reported in `ignored`. */
   readonly notInEffect?: boolean;
-  /** For a string without a default: the value must not be absent or empty. */
+  /** For a string without a default: the value must not be absent, empty, or only white space. */
   readonly required?: boolean;
 }
 
@@ -96,7 +96,7 @@ export function parseFlags<T extends FlagTable>(
         ? { ok: true as const, value: flag.default }
         : readValue(flag, source.text);
     if (!value.ok) return error(`${source?.label ?? `--${name}`}: ${value.problem}`);
-    if (flag.required === true && value.value === undefined) {
+    if (flag.required === true && String(value.value ?? "").trim() === "") {
       const alternative =
         flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`;
       return error(`--${name} is required${alternative}`);

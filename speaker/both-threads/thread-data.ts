@@ -7,7 +7,7 @@ import type { FromPacketThread } from "./thread-protocol.ts";
 /** What the thread gets when it starts. */
 export interface PacketThreadData {
   readonly node: string;
-  readonly membership: MembershipSettings | undefined;
+  readonly membership: MembershipSettings;
   readonly excludeInterfaces: readonly string[];
   readonly connectionDraining: boolean;
   readonly heartbeat: SharedArrayBuffer;

@@ -16,8 +16,7 @@ import type { MembershipSettings } from "../settings/membership-settings.ts";
 export interface PacketThreadOptions {
   /** Name of this node, as in the candidates. */
   readonly node: string;
-  /** If undefined, the election exchanges no messages, and relies on ARP and NDP probes alone. */
-  readonly membership?: MembershipSettings | undefined;
+  readonly membership: MembershipSettings;
   /** Regular expressions for interfaces that never announce. */
   readonly excludeInterfaces: readonly string[];
   /** If true, VIPs leave this node when it's cordoned. */

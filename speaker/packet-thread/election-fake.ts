@@ -146,9 +146,10 @@ export class FakeElectionIo implements ElectionIo {
   /** A datagram that arrives again and again. */
   flood: ElectionInput | undefined;
   isOpen = true;
-  readonly #fd: number;
+  readonly #fd: number | undefined;
 
-  constructor(options: { readonly fd: number }) {
+  /** @param options `fd` is needed only if a test sends datagrams to the loop */
+  constructor(options: { readonly fd?: number } = {}) {
     this.#fd = options.fd;
   }
 

@@ -51,8 +51,8 @@ export interface InterfaceSocketsSystem extends Omit<
 export interface InterfaceSocketsOptions {
   /** Interfaces that never announce. */
   readonly exclude: readonly Pick<RegExp, "test">[];
-  /** The address where other speakers reach this node, as canonical text. Only with membership. */
-  readonly nodeAddress?: string | undefined;
+  /** The address where other speakers reach this node, as canonical text. */
+  readonly nodeAddress: string;
 }
 
 /** Frames read from one socket per turn, so that a flood on one interface can't starve others. */
@@ -182,7 +182,7 @@ export class InterfaceSockets implements LoopPart {
     const opened = networkInterfaces(this.#system.interfaces.links(), exclude).map((link) =>
       link.usable ? this.#open(link) : link,
     );
-    const current = nodeAddress === undefined ? opened : withInterfaceRoles(opened, nodeAddress);
+    const current = withInterfaceRoles(opened, nodeAddress);
     const usable = current.filter((link) => link.usable);
     const withIpv6 = usable.filter((link) => link.hasIpv6 === true);
     this.#closeAllBut("IPv4", new Set(usable.map(({ index }) => index)));

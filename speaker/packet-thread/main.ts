@@ -31,7 +31,6 @@ import {
 } from "../linux/sockets/packet-socket.ts";
 import { openUdpSocket } from "../linux/sockets/udp-socket.ts";
 import { compileInterfacePattern } from "../settings/interface-pattern.ts";
-import type { MembershipSettings } from "../settings/membership-settings.ts";
 import { BfdSockets } from "./bfd-sockets.ts";
 import { ElectionSockets } from "./election-sockets.ts";
 import type { NetworkFailuresSystem } from "./network-failures.ts";
@@ -57,7 +56,7 @@ const { membership } = data;
 const loop = new PacketLoop(
   {
     exclude: await Promise.all(data.excludeInterfaces.map(compileInterfacePattern)),
-    nodeAddress: membership?.bindAddress,
+    nodeAddress: membership.bindAddress,
   },
   {
     clock: systemClock,
@@ -88,7 +87,7 @@ const loop = new PacketLoop(
       ...failures,
     }),
     elector: createElection(),
-    electionIo: membership === undefined ? undefined : openElectionSockets(membership),
+    electionIo: openElectionSockets(),
   },
 );
 loop.run();
@@ -98,22 +97,21 @@ interfaces.close();
 data.inbox.close();
 data.outbox.close();
 
-/** Without membership, the election has no peers, and finds other leaders by ARP probes. */
 function createElection(): Election {
   const options = {
     node: data.node,
-    bootUnixMs: membership?.bootUnixMs ?? systemClock.wallMs(),
-    keys: membership?.keys ?? [],
-    profile: PROFILES[membership?.profile ?? "default"],
-    failback: membership?.failback ?? "sticky",
+    bootUnixMs: membership.bootUnixMs,
+    keys: membership.keys,
+    profile: PROFILES[membership.profile],
+    failback: membership.failback,
     ignoresCordon: !data.connectionDraining,
   };
   return new Election(options, random, () => systemClock.wallMs());
 }
 
 /** @throws SysError with a full sentence if the port is in use */
-function openElectionSockets(settings: MembershipSettings): ElectionSockets {
-  const endpoint = { address: settings.bindAddress, port: settings.bindPort };
+function openElectionSockets(): ElectionSockets {
+  const endpoint = { address: membership.bindAddress, port: membership.bindPort };
   return new ElectionSockets(
     { endpoint, icmpIdentifier: Math.floor(random.next() * 2 ** 16) },
     { poller, openUdpSocket, connectTcp, openIcmpSocket, ...failures },

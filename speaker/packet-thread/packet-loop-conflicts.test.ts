@@ -21,7 +21,7 @@ import { FakeInterfaceMonitor } from "../linux/network/interfaces-fake.ts";
 import { FakePoller } from "../linux/poll-fake.ts";
 import { type FakePacketSocket, FakePacketNetwork } from "../linux/sockets/packet-socket-fake.ts";
 import { parseMacAddress } from "../wire/mac-address.ts";
-import { ScriptedElector } from "./election-fake.ts";
+import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { WATCH_AFTER_PROBE_MS } from "./layer2-driver.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { PacketLoop } from "./packet-loop.ts";
@@ -88,7 +88,7 @@ class LoopWithHost {
     this.#family = family;
     this.host = network.open(family);
     this.#loop = new PacketLoop(
-      { exclude: [] },
+      { exclude: [], nodeAddress: "192.0.2.1" },
       {
         clock: { now: () => this.now, wallMs: () => this.now },
         random: seededRandom(1),
@@ -104,6 +104,7 @@ class LoopWithHost {
         trimHeap: () => {},
         counters: new PacketCounters(),
         elector: this.elector,
+        electionIo: new FakeElectionIo(),
         forwarding: new ForwardingWait({
           isForwarded: ({ address }) => this.isForwarded || address === API_SERVER.address,
         }),

@@ -16,7 +16,7 @@ import { type FakePacketSocket, FakePacketNetwork } from "../linux/sockets/packe
 import { SysError } from "../linux/sys-error.ts";
 import { ALL_NODES, multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../wire/mac-address.ts";
-import { EagerElector } from "./election-fake.ts";
+import { EagerElector, FakeElectionIo } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { PacketLoop } from "./packet-loop.ts";
 
@@ -54,7 +54,7 @@ function start(link: Link): PacketLoop {
   interfaces = new FakeInterfaceMonitor([link]);
   messages.push({ kind: "slice", upsert: [row], remove: [], isLast: false });
   return new PacketLoop(
-    { exclude: [] },
+    { exclude: [], nodeAddress: "192.0.2.1" },
     {
       clock: { now: () => now, wallMs: () => now },
       poller,
@@ -75,6 +75,7 @@ function start(link: Link): PacketLoop {
       trimHeap: () => {},
       counters: new PacketCounters(),
       elector: new EagerElector("node1"),
+      electionIo: new FakeElectionIo(),
     },
   );
 }

@@ -67,7 +67,7 @@ class LoopFixture {
   constructor() {
     this.#poller.add(PEERS_FD);
     this.#loop = new PacketLoop(
-      { exclude: [] },
+      { exclude: [], nodeAddress: "192.0.2.1" },
       {
         clock: { now: () => this.now, wallMs: () => this.now },
         poller: this.#poller,

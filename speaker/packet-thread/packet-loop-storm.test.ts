@@ -11,6 +11,7 @@ import { ArpOperation, encodeArpPacket } from "../layer2/arp-packet.ts";
 import { FakeInterfaceMonitor } from "../linux/network/interfaces-fake.ts";
 import type { PacketSocket } from "../linux/sockets/packet-socket.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
+import { FakeElectionIo } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { PacketLoop } from "./packet-loop.ts";
 
@@ -75,6 +76,7 @@ function startInStorm(frame: Uint8Array): Set<string> {
       trimHeap: () => {},
       counters: new PacketCounters(),
       elector: new Election({ ...options, failback: "sticky" }, seededRandom(1), () => now),
+      electionIo: new FakeElectionIo(),
     },
   );
   for (; now < 5_000; now += 20) loop.turn();

@@ -79,8 +79,7 @@ export interface PacketLoopSystem {
   /** If undefined, there are no routes. */
   readonly interfaceTo?: RouteLookup;
   readonly bfd?: BfdIo | undefined;
-  /** Only with membership. */
-  readonly electionIo?: ElectionIo | undefined;
+  readonly electionIo: ElectionIo;
 }
 
 /** The outputs that the sockets perform. The loop performs the others. */

@@ -17,7 +17,7 @@ import { FakePoller } from "../linux/poll-fake.ts";
 import { type FakePacketSocket, FakePacketNetwork } from "../linux/sockets/packet-socket-fake.ts";
 import { SysError } from "../linux/sys-error.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
-import { EagerElector } from "./election-fake.ts";
+import { EagerElector, FakeElectionIo } from "./election-fake.ts";
 import { MAX_FRAMES_PER_SOCKET } from "./interface-sockets.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { PacketLoop, MAX_WAIT_MS, TRIM_AFTER_MS } from "./packet-loop.ts";
@@ -61,7 +61,7 @@ let trims: number;
 
 function start(): PacketLoop {
   return new PacketLoop(
-    { exclude: [/^docker/] },
+    { exclude: [/^docker/], nodeAddress: "192.0.2.1" },
     {
       clock: {
         now() {
@@ -94,6 +94,7 @@ function start(): PacketLoop {
       },
       counters: new PacketCounters(),
       elector: new EagerElector("node1"),
+      electionIo: new FakeElectionIo(),
     },
   );
 }

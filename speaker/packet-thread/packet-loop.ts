@@ -213,7 +213,7 @@ export class PacketLoop {
   }
 
   #readOrTimeOut(): void {
-    const datagrams = this.#system.electionIo?.drain() ?? [];
+    const datagrams = this.#system.electionIo.drain();
     const droppedBefore = this.#droppedDatagrams;
     this.#elect(datagrams);
     // Datagrams without the key must not delay a failover, and nothing may delay a shutdown.
@@ -367,9 +367,9 @@ export class PacketLoop {
         return [];
       case "probeKernel":
         this.#interfaces.probeGateway(clock.now());
-        return electionIo?.perform(output, clock.now()) ?? [];
+        return electionIo.perform(output, clock.now());
       case "datagram":
-        return electionIo?.perform(output, clock.now()) ?? [];
+        return electionIo.perform(output, clock.now());
     }
   }
 }

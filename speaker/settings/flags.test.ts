@@ -1,16 +1,31 @@
 import { describe, expect, test } from "vitest";
 import { parseSpeakerFlags } from "./flags.ts";
 
+const REQUIRED = {
+  METALLB_NODE_NAME: "node1",
+  METALLB_ML_BIND_ADDR: "172.20.0.11",
+  METALLB_ML_LABELS: "component=speaker",
+};
+
 describe("parseSpeakerFlags", () => {
-  test("needs the node's name, and says where it can come from", () => {
-    expect(parseSpeakerFlags([], {})).toMatchObject({
-      kind: "error",
-      message: expect.stringContaining("METALLB_NODE_NAME"),
-    });
-    expect(parseSpeakerFlags([], { METALLB_NODE_NAME: "node1" })).toMatchObject({
+  test("needs only the node's name, an address to bind, and the speakers' labels", () => {
+    expect(parseSpeakerFlags([], REQUIRED)).toMatchObject({
       kind: "run",
       values: { "node-name": "node1" },
     });
+  });
+
+  test.each([
+    ["--node-name", "METALLB_NODE_NAME"],
+    ["--ml-bindaddr", "METALLB_ML_BIND_ADDR"],
+    ["--ml-labels", "METALLB_ML_LABELS"],
+  ])("refuses a missing or empty %s, and names it and %s", (flag, variable) => {
+    const message = `${flag} is required (or the environment variable ${variable})`;
+    const refusal = { kind: "error", message };
+    for (const value of [undefined, "", " "]) {
+      expect(parseSpeakerFlags([], { ...REQUIRED, [variable]: value })).toEqual(refusal);
+    }
+    expect(parseSpeakerFlags([`${flag}=`], REQUIRED)).toEqual(refusal);
   });
 
   test("accepts MetalLB's arguments and environment, and names those without effect", () => {
@@ -44,30 +59,29 @@ describe("parseSpeakerFlags", () => {
   });
 
   test("rejects unknown flags and invalid values, and names the flag", () => {
-    const env = { METALLB_NODE_NAME: "node1" };
-    expect(parseSpeakerFlags(["--prot=1"], env)).toMatchObject({
+    expect(parseSpeakerFlags(["--prot=1"], REQUIRED)).toMatchObject({
       kind: "error",
       message: expect.stringContaining("--prot"),
     });
-    expect(parseSpeakerFlags(["--port=70000"], env)).toMatchObject({
+    expect(parseSpeakerFlags(["--port=70000"], REQUIRED)).toMatchObject({
       kind: "error",
       message: expect.stringContaining("--port"),
     });
-    expect(parseSpeakerFlags(["--ml-bindport=0"], env)).toMatchObject({
+    expect(parseSpeakerFlags(["--ml-bindport=0"], REQUIRED)).toMatchObject({
       kind: "error",
       message: expect.stringContaining("--ml-bindport"),
     });
-    expect(parseSpeakerFlags([], { ...env, METALLB_ML_BIND_PORT: "wild" })).toMatchObject({
+    expect(parseSpeakerFlags([], { ...REQUIRED, METALLB_ML_BIND_PORT: "wild" })).toMatchObject({
       kind: "error",
       message: expect.stringContaining("METALLB_ML_BIND_PORT"),
     });
-    expect(parseSpeakerFlags(["--log-level", "loud"], env)).toMatchObject({
+    expect(parseSpeakerFlags(["--log-level", "loud"], REQUIRED)).toMatchObject({
       kind: "error",
       message: expect.stringContaining("--log-level"),
     });
   });
 
-  test("answers --help and --version without a node's name", () => {
+  test("answers --help and --version without the required flags", () => {
     expect(parseSpeakerFlags(["--help"], {}).kind).toBe("help");
     expect(parseSpeakerFlags(["--version"], {}).kind).toBe("version");
   });

@@ -110,9 +110,8 @@ export const speakerFlags = defineFlags({
   "ml-bindaddr": {
     ...string,
     env: "METALLB_ML_BIND_ADDR",
-    help:
-      "IP address where the other speakers reach this one. " +
-      "Fast failover needs this flag and --ml-labels",
+    required: true,
+    help: "IP address where the other speakers reach this one",
   },
   "ml-bindport": {
     ...port,
@@ -124,6 +123,7 @@ export const speakerFlags = defineFlags({
   "ml-labels": {
     ...string,
     env: "METALLB_ML_LABELS",
+    required: true,
     help: "Label selector for the other speaker pods",
   },
   "ml-secret-name": {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { parseSpeakerFlags } from "./flags.ts";
 import { chooseMembership, type MembershipChoice } from "./membership-settings.ts";
 
-const ON = ["--ml-bindaddr=172.20.0.11", "--ml-labels=app=metallb,component=speaker"];
+const REQUIRED = ["--ml-bindaddr=172.20.0.11", "--ml-labels=app=metallb,component=speaker"];
 
 function choose(
   argv: readonly string[],
@@ -20,26 +20,17 @@ function choose(
 }
 
 describe("chooseMembership", () => {
-  test.each([
-    ["nothing is given", []],
-    ["only an address is given", ["--ml-bindaddr=172.20.0.11"]],
-    ["only labels are given", ["--ml-labels=app=metallb"]],
-  ])("is off when %s", (_title, argv) => {
-    expect(choose(argv)).toEqual({ kind: "off", ineffective: [] });
-  });
-
-  test("says which flags have no effect without it", () => {
-    expect(choose(["--failback=rank", "--profile=calm"])).toEqual({
-      kind: "off",
-      ineffective: ["--failback", "--profile"],
-    });
-  });
-
-  test("is on with an address and labels, and takes the other flags", () => {
+  test("takes the address, the labels, and the other flags", () => {
     expect(
-      choose([...ON, "--ml-bindport=7947", "--ml-wan-config", "--failback=rank", "--profile=fast"]),
+      choose([
+        ...REQUIRED,
+        "--ml-bindport=7947",
+        "--ml-wan-config",
+        "--failback=rank",
+        "--profile=fast",
+      ]),
     ).toEqual({
-      kind: "on",
+      kind: "valid",
       family: "IPv4",
       labels: "app=metallb,component=speaker",
       encrypted: false,
@@ -56,7 +47,7 @@ describe("chooseMembership", () => {
 
   test("converts the address to its canonical form", () => {
     expect(choose(["--ml-bindaddr=FD00:20:0::0011", "--ml-labels=a=b"])).toMatchObject({
-      kind: "on",
+      kind: "valid",
       family: "IPv6",
       settings: { bindAddress: "fd00:20::11" },
     });
@@ -82,30 +73,31 @@ describe("chooseMembership", () => {
 
   test("makes a key of the secret's text, however long it is", () => {
     const text = "AAECAwQFBgcICQoLDA0ODw";
-    const choice = choose([...ON, "--ml-secret-key-path=/etc/ml_secret_key"], {
+    const choice = choose([...REQUIRED, "--ml-secret-key-path=/etc/ml_secret_key"], {
       "/etc/ml_secret_key/secretkey": text,
     });
     const expected = createHash("sha256").update(text).digest();
-    expect(choice).toMatchObject({ kind: "on", encrypted: true });
+    expect(choice).toMatchObject({ kind: "valid", encrypted: true });
     expect(
-      choice.kind === "on" && choice.settings.keys.map((key) => Buffer.from(key).toString("hex")),
+      choice.kind === "valid" &&
+        choice.settings.keys.map((key) => Buffer.from(key).toString("hex")),
     ).toEqual([expected.toString("hex")]);
   });
 
   test("a second key comes after the first one", () => {
-    const choice = choose([...ON, "--ml-secret-key-path=/keys"], {
+    const choice = choose([...REQUIRED, "--ml-secret-key-path=/keys"], {
       "/keys/secretkey": "a".repeat(32),
       "/keys/secondkey": "b".repeat(32),
     });
-    expect(choice.kind === "on" && choice.settings.keys.map((key) => Buffer.from(key))).toEqual(
+    expect(choice.kind === "valid" && choice.settings.keys.map((key) => Buffer.from(key))).toEqual(
       ["a", "b"].map((letter) => createHash("sha256").update(letter.repeat(32)).digest()),
     );
   });
 
   test("doesn't encrypt with an empty secret, and rejects a missing or unreadable file", () => {
-    const argv = [...ON, "--ml-secret-key-path=/keys/"];
+    const argv = [...REQUIRED, "--ml-secret-key-path=/keys/"];
     expect(choose(argv, { "/keys/secretkey": "" })).toMatchObject({
-      kind: "on",
+      kind: "valid",
       encrypted: false,
       settings: { keys: [] },
     });

@@ -1,7 +1,4 @@
-/**
- * Reads from the command line how this speaker talks to the others. As in MetalLB, speakers talk
- * only if both an address to bind and the labels of the speakers' pods are given.
- */
+/** Reads from the command line how this speaker talks to the others. */
 import { createHash } from "node:crypto";
 import { messageOf } from "../../lib/error-message.ts";
 import {
@@ -48,12 +45,7 @@ interface BindAddress {
 /** What the command line sets. */
 export type MembershipChoice =
   | {
-      readonly kind: "off";
-      /** Given flags that have no effect without membership. */
-      readonly ineffective: readonly string[];
-    }
-  | {
-      readonly kind: "on";
+      readonly kind: "valid";
       readonly settings: MembershipSettings;
       readonly family: IpFamily;
       readonly labels: string;
@@ -77,19 +69,15 @@ export function chooseMembership(
   flags: SpeakerFlagValues,
   sources: MembershipSources,
 ): MembershipChoice {
-  const labels = nonEmpty(flags["ml-labels"]?.trim());
-  if (flags["ml-bindaddr"] === undefined || labels === undefined) {
-    return { kind: "off", ineffective: ineffectiveFlags(flags) };
-  }
   const bind = readBindAddress(flags["ml-bindaddr"], flags.host);
   if (bind.kind === "error") return bind;
   const secret = readSecret(flags["ml-secret-key-path"], sources);
   if (secret.kind === "error") return secret;
   const keys = secret.texts.map((text) => createHash("sha256").update(text).digest());
   return {
-    kind: "on",
+    kind: "valid",
     family: bind.family,
-    labels,
+    labels: flags["ml-labels"].trim(),
     encrypted: keys.length > 0,
     settings: {
       bindAddress: bind.address,
@@ -102,14 +90,6 @@ export function chooseMembership(
       bootUnixMs: sources.bootUnixMs,
     },
   };
-}
-
-/** The flags that differ from their default, but have no effect while membership is off. */
-function ineffectiveFlags(flags: SpeakerFlagValues): string[] {
-  return [
-    ...(flags.failback === "sticky" ? [] : ["--failback"]),
-    ...(flags.profile === "default" ? [] : ["--profile"]),
-  ];
 }
 
 /** @param host the node's address */

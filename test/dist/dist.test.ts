@@ -14,6 +14,13 @@ const root = resolve(import.meta.dirname, "../..");
 /** A directory outside the repository, with only the bundle and no node_modules. */
 let dist = "";
 
+/** The variables that a speaker requires. */
+const SPEAKER_ENVIRONMENT = {
+  METALLB_NODE_NAME: "node1",
+  METALLB_ML_BIND_ADDR: "127.0.0.1",
+  METALLB_ML_LABELS: "component=speaker",
+};
+
 interface Ended {
   code: number;
   stdout: string;
@@ -130,11 +137,15 @@ test("kubectl-herald runs as a program of its own", async () => {
   );
 });
 
-test("speaker.mjs names the node name that it needs", async () => {
-  const { code, stdout, stderr } = await start("speaker.mjs", []);
-  expect(code).toBe(1);
-  expect(stdout + stderr).toContain("METALLB_NODE_NAME");
-});
+test.each(Object.keys(SPEAKER_ENVIRONMENT))(
+  "speaker.mjs exits at once without %s",
+  async (name) => {
+    const env = { ...SPEAKER_ENVIRONMENT, [name]: "" };
+    const { code, stdout, stderr } = await start("speaker.mjs", [], env);
+    expect({ code, stdout }).toEqual({ code: 1, stdout: "" });
+    expect(stderr).toContain(name);
+  },
+);
 
 /** Runs a program without an API server until it logs the event, and returns all its output. */
 async function outputUntil(event: string, program: string, args: string[]): Promise<string> {
@@ -151,13 +162,14 @@ async function outputUntil(event: string, program: string, args: string[]): Prom
     }),
   );
   // A new network namespace, so that no packet leaves the machine.
-  const isolated = ["--net", "sh", "-c", 'exec "$@" 2>&1', "sh", process.execPath];
+  const script = 'ip link set lo up && exec "$@" 2>&1';
+  const isolated = ["--net", "sh", "-c", script, "sh", process.execPath];
   const child = spawn("unshare", [...isolated, join(dist, program), ...args], {
     cwd: dist,
     env: {
       PATH: process.env["PATH"] ?? "",
       KUBECONFIG: kubeconfig,
-      METALLB_NODE_NAME: "node1",
+      ...SPEAKER_ENVIRONMENT,
       METALLB_NAMESPACE: "metallb-system",
       NODE_DEBUG_NATIVE: "CODE_CACHE",
     },

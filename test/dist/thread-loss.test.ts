@@ -62,7 +62,13 @@ async function start(program: string): Promise<{
   const port = await freePort();
   const flags = ["--port=0", `--health-probe-port=${port}`, "--excludel2=/nonexistent"];
   const started = spawn(process.execPath, [join(folder, "herald/speaker.mjs"), ...flags], {
-    env: { PATH: process.env["PATH"] ?? "", KUBECONFIG: kubeconfig, METALLB_NODE_NAME: "node1" },
+    env: {
+      PATH: process.env["PATH"] ?? "",
+      KUBECONFIG: kubeconfig,
+      METALLB_NODE_NAME: "node1",
+      METALLB_ML_BIND_ADDR: "127.0.0.1",
+      METALLB_ML_LABELS: "component=speaker",
+    },
   });
   child = started;
   let output = "";

@@ -15,7 +15,7 @@ import {
   openNdpSocket,
 } from "../../speaker/linux/sockets/packet-socket.ts";
 import { closeWakeFd } from "../../speaker/linux/wake.ts";
-import { ScriptedElector } from "../../speaker/packet-thread/election-fake.ts";
+import { FakeElectionIo, ScriptedElector } from "../../speaker/packet-thread/election-fake.ts";
 import { PacketCounters } from "../../speaker/packet-thread/packet-counters.ts";
 import { PacketLoop } from "../../speaker/packet-thread/packet-loop.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "./veth-pair.ts";
@@ -41,7 +41,7 @@ class Speaker {
     const wake = openEventFd();
     const create = (): PacketLoop =>
       new PacketLoop(
-        { exclude: [] },
+        { exclude: [], nodeAddress: "192.0.2.1" },
         {
           clock: systemClock,
           random: cryptoRandom(),
@@ -57,6 +57,7 @@ class Speaker {
           trimHeap: () => {},
           counters: new PacketCounters(),
           elector: this.elector,
+          electionIo: new FakeElectionIo(),
         },
       );
     this.#loop = inNetworkNamespace(namespace, create);

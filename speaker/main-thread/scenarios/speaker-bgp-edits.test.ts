@@ -264,8 +264,6 @@ test.each([
     const spec = { nodeSelectors: [{ matchLabels: labels }] };
     api.put(bgpAdvertisements, { metadata: { name: "all", namespace }, spec });
   }
-  // Only speakers with membership watch the pods.
-  cluster.membership = true;
   await cluster.start("node3");
   cluster.withoutKubeProxy.add("node3");
   await clock.advance(40_000);
@@ -310,7 +308,6 @@ test("a NotReady node that never had kube-proxy keeps its routes", async () => {
 test("BGP doesn't wait for the list of speakers, and the election waits for a minute", async () => {
   const error = new KubeError({ code: 403, reason: "Forbidden", message: "forbidden" });
   cluster.api.failNext({ verb: "list", plural: "pods", error, times: Infinity });
-  cluster.membership = true;
   await cluster.start("node3");
   expect(sessionStates(cluster)).toContainEqual(
     expect.objectContaining({ node: "node3", bgpStatus: "Established", prefixesSent: 1 }),

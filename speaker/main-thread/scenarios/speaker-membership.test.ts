@@ -12,9 +12,9 @@ import {
 import { addService, Cluster, namespace, SPEAKER_LABELS } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
-async function started(options: { readonly membership: boolean }): Promise<Cluster> {
+async function started({ settlesAtStart = true } = {}): Promise<Cluster> {
   cluster = new Cluster();
-  cluster.membership = options.membership;
+  cluster.settlesAtStart = settlesAtStart;
   addService(cluster.api, "svc1", "172.20.255.200");
   await cluster.start("node1", "node2", "node3");
   return cluster;
@@ -52,9 +52,9 @@ function metalLbSpeaker(nodeName: string, labels: Record<string, string>): Pod {
   };
 }
 
-describe("Speaker with membership", () => {
+describe("Speaker and the other speakers", () => {
   test("sends the packet thread its peers, and that the informers are fresh", async () => {
-    const { threads } = await started({ membership: true });
+    const { threads } = await started();
     expect(threads.get("node1")?.told).toContainEqual({
       kind: "peers",
       peers: [
@@ -72,7 +72,6 @@ describe("Speaker with membership", () => {
     ["MetalLB's pods", 15, (selector?: string) => selector?.includes("app=metallb") === true],
   ])("waits for %s before it competes for VIPs, but only for %i s", async (_, seconds, hangs) => {
     cluster = new Cluster();
-    cluster.membership = true;
     const { api, clock, threads } = cluster;
     const list = api.list.bind(api);
     api.list = (type, options) =>
@@ -89,7 +88,7 @@ describe("Speaker with membership", () => {
   });
 
   test("tells the election which IPs the controller would replace after a conflict", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const ip = "172.20.255.201";
     const common = { reason: "", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" };
     const conditions = [
@@ -108,14 +107,14 @@ describe("Speaker with membership", () => {
   });
 
   test("is ready only when it knows its peers, because a rollout continues then", async () => {
-    const { speakers, threads } = await started({ membership: true });
+    const { speakers, threads } = await started({ settlesAtStart: false });
     expect(speakers.get("node1")?.readiness()).toMatch(/other speakers/);
     threads.get("node1")?.tell({ kind: "settled" });
     expect(speakers.get("node1")?.readiness()).toBeUndefined();
   });
 
   test("fails its liveness probe when its pod has another address", async () => {
-    const { api, clock, speakers } = await started({ membership: true });
+    const { api, clock, speakers } = await started();
     expect(speakers.get("node1")?.liveness()).toBeUndefined();
     const status = { podIP: "172.20.0.51" };
     await api.patch(
@@ -129,7 +128,7 @@ describe("Speaker with membership", () => {
   });
 
   test("reports a new speaker, and watches that hang and start again", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const told = threads.get("node1")?.told;
     api.put(pods, {
       metadata: {
@@ -163,7 +162,7 @@ describe("Speaker with membership", () => {
   });
 
   test("tells which Nodes are NotReady, after each change", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const lists = (): unknown =>
       threads.get("node1")?.told.filter(({ kind }) => kind === "notReady");
     for (const [name, status] of [
@@ -181,7 +180,7 @@ describe("Speaker with membership", () => {
   });
 
   test("tells on which nodes MetalLB's speakers run, and doesn't count its own", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const told = threads.get("node1")?.told;
     api.put(pods, metalLbSpeaker("node3", { ...CHART_LABELS, "app.kubernetes.io/name": "lb" }));
     api.put(pods, metalLbSpeaker("node2", MANIFEST_LABELS));
@@ -195,7 +194,7 @@ describe("Speaker with membership", () => {
   });
 
   test("tells which node MetalLB's status names for a VIP", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const named = async (): Promise<string | undefined> => {
       await clock.advance(100);
       return threads.get("node1")?.rows.get("172.20.255.200")?.metalLbNode;
@@ -211,8 +210,7 @@ describe("Speaker with membership", () => {
   });
 
   test("doesn't delete MetalLB's status objects as fast as MetalLB writes them again", async () => {
-    const { api, clock, threads } = await started({ membership: true });
-    for (const thread of threads.values()) thread.tell({ kind: "settled" });
+    const { api, clock } = await started();
     const node = cluster.theLeader("172.20.255.200");
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
     let written = 0;
@@ -233,15 +231,8 @@ describe("Speaker with membership", () => {
     expect(written).toBeLessThan(5);
   });
 
-  test("without membership, the election gets no peers, but all else", async () => {
-    const { clock, speakers, threads } = await started({ membership: false });
-    await clock.advance(60_000);
-    expect(threads.get("node1")?.told).toEqual([{ kind: "synced", isSynced: true }]);
-    expect(speakers.get("node1")?.readiness()).toBeUndefined();
-  });
-
   test("publishes the death of a node that it observes, until the node is back", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const reported = async (): Promise<unknown> => {
       await clock.advance(1);
       return api.peekAll(speakerStatuses).find(({ metadata }) => metadata.name === "node1")?.status;
@@ -258,7 +249,7 @@ describe("Speaker with membership", () => {
   });
 
   test("reports a death at once, and the failovers that follow with one more request", async () => {
-    const { api, clock, threads } = await started({ membership: true });
+    const { api, clock, threads } = await started();
     const addresses = Array.from({ length: 40 }, (_, index) => `172.20.255.${index + 201}`);
     for (const [index, address] of addresses.entries()) addService(api, `s${index}`, address);
     await clock.advance(5_000);
@@ -292,7 +283,7 @@ describe("Speaker with membership", () => {
   });
 
   test("counts and logs only nodes that still have a speaker as away or unreachable", async () => {
-    const { threads, clock } = await started({ membership: true });
+    const { threads, clock } = await started();
     const tellAll = async (isUnreachable: boolean): Promise<void> => {
       for (const node of ["node3", "removed"]) {
         threads.get("node1")?.tell({ kind: "member", node, state: "away", before: "alive" });
@@ -313,7 +304,7 @@ describe("Speaker with membership", () => {
   });
 
   test("logs which node sends messages that it can't read", async () => {
-    const { threads } = await started({ membership: true });
+    const { threads } = await started();
     threads.get("node1")?.tell({ kind: "unreadable", node: "node3" });
     expect(cluster.logged.at(-1)).toMatchObject({
       event: "messageUnreadable",
@@ -322,7 +313,7 @@ describe("Speaker with membership", () => {
   });
 
   test("logs and counts members, nodes that are down, and why addresses move", async () => {
-    const { threads } = await started({ membership: true });
+    const { threads } = await started();
     const thread = threads.get("node1");
     thread?.tell({ kind: "member", node: "node2", state: "alive", before: undefined });
     thread?.tell({ kind: "member", node: "node3", state: "alive", before: undefined });
@@ -381,7 +372,7 @@ describe("Speaker with membership", () => {
   });
 
   test("hands its VIPs over if it stops while its pod stays, as in a shutdown", async () => {
-    const { clock, speakers } = await started({ membership: true });
+    const { clock, speakers } = await started();
     void speakers.get("node1")?.stop();
     await clock.advance(3_000);
     const line = cluster.logged.find(({ event }) => event === "leaving");
@@ -389,7 +380,7 @@ describe("Speaker with membership", () => {
   });
 
   test("hands nothing over if its pod is replaced, even if the API server hangs", async () => {
-    const { api, clock, speakers } = await started({ membership: true });
+    const { api, clock, speakers } = await started();
     const labels = { "app.kubernetes.io/component": "speaker" };
     api.put(pods, {
       metadata: {
@@ -412,7 +403,7 @@ describe("Speaker with membership", () => {
   });
 
   test("a clean stop leaves status objects to the next leader", async () => {
-    const { api, clock, threads, speakers } = await started({ membership: true });
+    const { api, clock, threads, speakers } = await started();
     const leader = cluster.theLeader("172.20.255.200");
     const before = api.peekAll(serviceL2Statuses);
     const stopping = speakers.get(leader)?.stop();

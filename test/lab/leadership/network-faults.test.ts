@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, test } from "vitest";
+import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
 import { BACKEND_HOST, hostsOf } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { ClientProgram } from "../../../lab/observers/client-program.ts";
+import { answererOtherThan, expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
 import { metricOf, metricsOf } from "../../../lab/observers/metrics.ts";
-import { addressesOfAll } from "../../../lab/observers/observe.ts";
+import { addressesOfAll, answeringLeader, expectAddress } from "../../../lab/observers/observe.ts";
 import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
@@ -94,6 +96,21 @@ describeOnLab(
       await lab().dropMatching([`tcp dport ${PORT}`]);
       await lab().crashSpeaker("node1");
       await expectConvergence();
+    });
+
+    test("port 7947 is closed: a hung speaker's VIP fails over, and has one leader", async () => {
+      await lab().dropMatching([`udp dport ${PORT}`, `tcp dport ${PORT}`]);
+      // When each speaker is alone, only ARP probes can tell that a leader is gone.
+      for (const node of speakersOf(lab())) await expectMembers(lab(), [node]);
+      const address = await expectAddress(lab(), "svc0");
+      const first = await answeringLeader(lab(), "svc0", address);
+      signalProgram(lab(), "speaker", first, "SIGSTOP");
+      try {
+        await answererOtherThan(lab(), "svc0", address, [first]);
+      } finally {
+        signalProgram(lab(), "speaker", first, "SIGCONT");
+      }
+      await expectAnswersMatchStatus(lab(), ["svc0"]);
     });
 
     /** New addresses get one leader each, like all others. */

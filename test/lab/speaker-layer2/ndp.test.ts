@@ -3,6 +3,8 @@
  * speakers reach each other only by IPv6.
  */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, beforeAll, onTestFailed, test } from "vitest";
 import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../../lab/eventually.ts";
@@ -18,13 +20,13 @@ import {
   settledLeader,
   untilCaptured,
 } from "../../../lab/observers/observe.ts";
-import { advertisement, pool } from "../../../lab/resources.ts";
+import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
+import { expectErrors } from "../logged-errors.ts";
 import { app } from "../walkthrough/manifests.ts";
 
-const CONFIGURATION =
-  pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::1000-fd00:20::10ff"]) +
-  `${advertisement("all")}---\n`;
+const POOL = pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::1000-fd00:20::10ff"]);
+const CONFIGURATION = `${POOL}${advertisement("all")}---\n`;
 const DUAL_STACK = ["ipFamilyPolicy: RequireDualStack"];
 const IPV6_ONLY = ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"];
 
@@ -42,16 +44,19 @@ const NEIGHBOR_SETTINGS = {
 const WANTED_CHECKS = 3;
 
 const NODES = ["node1", "node2", "node3"] as const;
-/** The lab's nodes are fd00:20::11 and on. */
-const speakerOverrides = Object.fromEntries(
-  NODES.map((node, index) => [node, { args: [`--ml-bindaddr=fd00:20::1${index + 1}`] }]),
-);
+/** The speaker on node1 can't open its port for metrics, because its health probes use it. */
+const speakerOverrides = {
+  node1: { args: ["--ml-bindaddr=fd00:20::11", "--port=17472"] },
+  node2: { args: ["--ml-bindaddr=fd00:20::12"] },
+  node3: { args: ["--ml-bindaddr=fd00:20::13"] },
+};
 
 describeOnLab(
   "NDP",
   { name: "ndp", nodes: NODES.length, herald: { controllers: 1, speakerOverrides } },
   (lab) => {
     beforeAll(async () => {
+      expectErrors(lab(), "metricsOff");
       // The switch forwards multicasts only to members of the group.
       const commands =
         "sysctl -q -w net.ipv6.conf.br0.disable_ipv6=0 && " +
@@ -138,6 +143,15 @@ describeOnLab(
         ...WITHIN,
         what: `everybody has left ${group}`,
       });
+    });
+
+    test("a speaker whose port for metrics is taken says so, and serves", async () => {
+      const onlyNode1 = advertisement("all", { nodeSelectors: [nodeNamed("node1")] });
+      await lab().apply(`${POOL}${onlyNode1}---\n${app({ name: "web" })}`);
+      const [address = ""] = await expectAddresses(lab(), "web", 1);
+      assert.equal(await answeringLeader(lab(), "web", address), "node1");
+      const log = readFileSync(join(lab().logFolder, "speaker-node1.log"), "utf8");
+      assert.match(log, /runs without metrics.*prometheus\.metricsPort/);
     });
 
     test("a host that is about to take the address learns that it is in use", async () => {
