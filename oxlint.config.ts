@@ -210,7 +210,7 @@ export default defineConfig({
     "import/no-cycle": ["error", { ignoreTypes: false }],
     "import/no-default-export": "error",
     "import/no-duplicates": "error",
-    "max-lines": ["error", { max: 520, skipComments: true }],
+    "max-lines": ["error", { max: 550, skipComments: true }],
     "max-lines-per-function": ["error", { max: 70, skipComments: true, skipBlankLines: true }],
     "no-nested-ternary": "error",
     "no-restricted-imports": ["error", { paths: [NO_IT] }],

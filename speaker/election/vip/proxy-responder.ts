@@ -44,8 +44,9 @@ function isFirst(leader: string, leadersInterface: PeerInterface, context: VipCo
   for (const node of membership.ring.after(leader)) {
     if (node === membership.node) return true;
     const isAlive = membership.get(node)?.state === "alive";
-    if (isAlive && interfaceInSameNetwork(leadersInterface, peers.infoOf(node)?.interfaces ?? []))
+    if (isAlive && interfaceInSameNetwork(leadersInterface, peers.infoOf(node)?.interfaces ?? [])) {
       return false;
+    }
   }
   return false;
 }
