@@ -32,9 +32,9 @@ import { uiCommand } from "./commands/ui.ts";
 import { versionCommand } from "./commands/version.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
 import { describeUnknownFlag } from "./input/unknown-flag.ts";
-import { normalize, normalizePartial, valueOf } from "./input/words.ts";
+import { normalize, normalizePartial, flagValueOf } from "./input/words.ts";
 import { type Block, command, paragraph } from "./output/blocks.ts";
-import { wrapping } from "./output/help.ts";
+import { lineWrappingStream } from "./output/help.ts";
 import { note, renderFor } from "./output/print.ts";
 import { escapeUnprintable } from "./output/render.ts";
 
@@ -117,8 +117,8 @@ function describeMistake(inputs: readonly string[]): string | undefined {
 export async function runCommand(words: readonly string[], context: CliContext): Promise<void> {
   const { stdout, stderr } = context.process;
   const library: CliContext["process"] = {
-    stdout: wrapping(context, stdout),
-    stderr: wrapping(context, stderr),
+    stdout: lineWrappingStream(context, stdout),
+    stderr: lineWrappingStream(context, stderr),
   };
   const inputs = normalize(words);
   const mistake = describeMistake(inputs);
@@ -164,15 +164,15 @@ export async function complete(words: readonly string[], context: CliContext): P
 /** A context that uses the cluster and the namespace that the user has typed so far. */
 function withTypedFlags(words: readonly string[], context: CliContext): CliContext {
   const flags = {
-    kubeconfig: valueOf(words, "--kubeconfig"),
-    context: valueOf(words, "--context"),
+    kubeconfig: flagValueOf(words, "--kubeconfig"),
+    context: flagValueOf(words, "--context"),
   };
   return {
     ...context,
     kubectl: (_flags, args) => context.kubectl(flags, args),
     connect() {
       const connection = context.connect(flags);
-      const namespace = valueOf(words, "-n", "--namespace") ?? connection.namespace;
+      const namespace = flagValueOf(words, "-n", "--namespace") ?? connection.namespace;
       return { ...connection, namespace };
     },
   };

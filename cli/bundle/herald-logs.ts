@@ -24,7 +24,7 @@ type Kubectl = (
 ) => Promise<string>;
 
 /** A part of a bundle that couldn't be read. */
-export interface Unread {
+export interface UnreadFile {
   /** The file that it would have in the archive. */
   readonly path: string;
   readonly reason: string;
@@ -33,13 +33,13 @@ export interface Unread {
 export interface HeraldLogs {
   /** By path in the archive. */
   readonly logs: ReadonlyMap<string, string>;
-  readonly unread: readonly Unread[];
+  readonly unread: readonly UnreadFile[];
 }
 
 /** Reads the logs of controllers first, then of speakers that aren't ready, then of the others. */
 export async function heraldLogs(snapshot: Snapshot, kubectl: Kubectl): Promise<HeraldLogs> {
   const logs = new Map<string, string>();
-  const unread: Unread[] = [];
+  const unread: UnreadFile[] = [];
   const wanted = wantedLogs(snapshot);
   while (wanted.length > 0) {
     const batch = wanted.splice(0, AT_ONCE).map(({ path, args }) =>

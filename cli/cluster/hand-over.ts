@@ -19,7 +19,7 @@ import { renderFor } from "../output/print.ts";
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
 
-export interface HandOver {
+export interface HandOverRequest {
   /** "namespace/name" of all Services that move together. */
   readonly services: readonly string[];
   readonly to: string;
@@ -55,7 +55,7 @@ export async function isConfirmed(context: CliContext, what: readonly Block[]): 
  *
  * @throws CliError if the user interrupts the handover
  */
-export function handOver(move: HandOver, context: HandOverContext): Promise<boolean> {
+export function handOver(move: HandOverRequest, context: HandOverContext): Promise<boolean> {
   return context.catchInterrupt(async (signal) => {
     let isMoved = false;
     try {
@@ -75,7 +75,7 @@ export function handOver(move: HandOver, context: HandOverContext): Promise<bool
 }
 
 async function hasMoved(
-  { services, to }: HandOver,
+  { services, to }: HandOverRequest,
   { client, clock, view }: HandOverContext,
   signal: AbortSignal,
 ): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Watches all objects of a snapshot with informers, so that the page shows changes at once. */
 import {
-  selectionOf,
+  listOptionsOf,
   SNAPSHOT_SOURCES,
   type Snapshot,
   type SnapshotLists,
@@ -44,7 +44,7 @@ export class LiveSnapshot {
         name,
         new Informer({
           ...common,
-          ...selectionOf(source, namespace),
+          ...listOptionsOf(source, namespace),
           type: source.type,
           onChange,
           // Keep whole objects, because the diagnosis reads more fields than the speakers and the

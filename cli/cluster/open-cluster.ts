@@ -56,12 +56,16 @@ export async function readAgain({ client, context, view }: Cluster): Promise<Clu
  * The namespace that a command about the whole installation is limited to, or undefined for no
  * limit. Users who pass Herald's own namespace with -n mean the whole installation.
  */
-export function limitOf({ flags: { namespace }, view }: Cluster): string | undefined {
+export function namespaceFilterOf({ flags: { namespace }, view }: Cluster): string | undefined {
   return namespace === view.snapshot.namespace ? undefined : namespace;
 }
 
 /** Yields the state after each change, and never ends. */
-export async function* changesOf({ client, context, view }: Cluster): AsyncGenerator<ClusterView> {
+export async function* watchCluster({
+  client,
+  context,
+  view,
+}: Cluster): AsyncGenerator<ClusterView> {
   const { clock } = context;
   const live = new LiveSnapshot({ client, clock, namespace: view.snapshot.namespace });
   await live.start();

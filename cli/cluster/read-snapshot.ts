@@ -1,6 +1,6 @@
 /** Reads everything that diagnosis needs from the API server. */
 import {
-  selectionOf,
+  listOptionsOf,
   SNAPSHOT_SOURCES,
   type Snapshot,
   type SnapshotLists,
@@ -23,8 +23,8 @@ import { podsOf } from "../../lib/status/herald-pods.ts";
 import { CliError } from "../context.ts";
 
 /** The name of the ConfigurationState that a running controller writes into its namespace. */
-const OF_CONTROLLER = "controller";
-const OF_CHART = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
+const CONTROLLER_STATE_NAME = "controller";
+const CONTROLLER_SELECTOR = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
 
 export interface SnapshotOptions {
   readonly client: KubeClient;
@@ -60,7 +60,7 @@ function hasHerald(all: readonly Pod[]): boolean {
 async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {
   const read = (source: SnapshotSource): Promise<readonly unknown[]> =>
     client
-      .list(source.type, selectionOf(source, namespace))
+      .list(source.type, listOptionsOf(source, namespace))
       .then(({ items }) => items, noneIfUnknown);
   const entries = await Promise.all(
     Object.entries(SNAPSHOT_SOURCES).map(async ([name, source]) => [name, await read(source)]),
@@ -110,12 +110,12 @@ async function guessNamespace(options: SnapshotOptions): Promise<string | undefi
 
 async function searchCluster({ client, preferredNamespace }: SnapshotOptions): Promise<string> {
   const items = await client.list(configurationStates).then((list) => list.items, noneIfUnknown);
-  const states = items.filter(({ metadata }) => metadata.name === OF_CONTROLLER);
+  const states = items.filter(({ metadata }) => metadata.name === CONTROLLER_STATE_NAME);
   // A controller that has never started has no ConfigurationState, so look for its Deployment.
   const objects =
     states.length > 0
       ? states
-      : (await client.list(deployments, { labelSelector: OF_CHART })).items;
+      : (await client.list(deployments, { labelSelector: CONTROLLER_SELECTOR })).items;
   const found = [...new Set(objects.map(({ metadata }) => namespacedNameOf(metadata).namespace))];
   if (preferredNamespace !== undefined && found.includes(preferredNamespace)) {
     return preferredNamespace;

@@ -4,7 +4,7 @@ import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import type { ClusterFlags, SelectorFlags, WatchFlag } from "../input/cluster-flags.ts";
 import { BLANK, paragraph, toned } from "../output/blocks.ts";
 import { print, type Result } from "../output/print.ts";
-import { changesOf, type Cluster, limitOf } from "./open-cluster.ts";
+import { watchCluster, type Cluster, namespaceFilterOf } from "./open-cluster.ts";
 import { selectServices } from "./service-argument.ts";
 
 /** Prints the result. With --watch, prints it again whenever it changes, and never returns. */
@@ -19,7 +19,7 @@ export async function show(
     return;
   }
   let shown: string | undefined;
-  for await (const view of changesOf(cluster)) {
+  for await (const view of watchCluster(cluster)) {
     const result = await resultOf(view);
     // Compare the text without ages, because they grow even if nothing changes.
     const text = JSON.stringify(result.blocks).replaceAll(/\d+ (second|minute|hour|day)s?/g, "");
@@ -36,7 +36,10 @@ export async function selectedReport(
   flags: SelectorFlags,
   view: ClusterView,
 ): Promise<ClusterReport> {
-  return limitReport(reportOf(view), await selectServices(cluster, flags, limitOf(cluster)));
+  return limitReport(
+    reportOf(view),
+    await selectServices(cluster, flags, namespaceFilterOf(cluster)),
+  );
 }
 
 /** @param isSelected takes the "namespace/name" of a Service */

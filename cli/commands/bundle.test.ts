@@ -8,8 +8,8 @@ import {
   service,
   session,
   snapshotWith,
-  STRANGER_SECRET,
-  strangerPod,
+  OTHER_APP_SECRET,
+  otherAppPod,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { explainCluster } from "../../lib/diagnosis/summary/cluster-report.ts";
@@ -23,7 +23,7 @@ const SECRET = "hunter2-do-not-share";
  * The object with a secret in every place of its metadata that a user or a tool can fill with any
  * text.
  */
-function planted<T extends KubeObject>(object: T): T {
+function withSecrets<T extends KubeObject>(object: T): T {
   const annotations = {
     ...object.metadata.annotations,
     "kubectl.kubernetes.io/last-applied-configuration": JSON.stringify({
@@ -49,7 +49,7 @@ function cluster(): Snapshot {
   const pods = [
     pod("controller", "node1"),
     pod("speaker", "node2"),
-    strangerPod("node1"),
+    otherAppPod("node1"),
     {
       ...speaker,
       spec: {
@@ -103,7 +103,7 @@ function cluster(): Snapshot {
   });
   const all = Object.entries(lists).map(([name, value]) => [
     name,
-    Array.isArray(value) ? (value as KubeObject[]).map(planted) : value,
+    Array.isArray(value) ? (value as KubeObject[]).map(withSecrets) : value,
   ]);
   // The same lists, with more in their objects.
   return Object.fromEntries(all) as unknown as Snapshot;
@@ -179,7 +179,7 @@ describe("kubectl herald bundle", () => {
     expect(text("status.txt")).toMatch(/1 of 1 Service is reachable/);
     for (const [path, content] of files) {
       expect(content).not.toContain(SECRET);
-      expect(content).not.toContain(STRANGER_SECRET);
+      expect(content).not.toContain(OTHER_APP_SECRET);
       expect(path + content).not.toContain("ingress-nginx");
       expect(out).toContain(path.split("/").slice(1).join("/"));
     }

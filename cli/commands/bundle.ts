@@ -6,7 +6,7 @@ import { messageOf } from "../../lib/error-message.ts";
 import { isForbidden, type KubeClient } from "../../lib/kube/client.ts";
 import { type CoreEvent, events, type KubeObject } from "../../lib/kube/objects.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { heraldLogs, type Unread } from "../bundle/herald-logs.ts";
+import { heraldLogs, type UnreadFile } from "../bundle/herald-logs.ts";
 import { shareableEvents, shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import type { CliContext } from "../context.ts";
@@ -31,7 +31,7 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
     const view = viewOf(snapshot);
     const report = reportOf(view);
     const { namespace, at, ...objects } = snapshot;
-    const unread: Unread[] = [];
+    const unread: UnreadFile[] = [];
     const allEvents = await readEvents(client, namespace).catch((error: unknown) => {
       if (!isForbidden(error)) throw error;
       unread.push({ path: "objects/events.json", reason: messageOf(error) });
@@ -119,7 +119,7 @@ function describe(file: string, contents: readonly { path: string; bytes: number
   ]);
 }
 
-function describeUnread(unread: readonly Unread[]): Block[] {
+function describeUnread(unread: readonly UnreadFile[]): Block[] {
   if (unread.length === 0) return [];
   return [
     paragraph(

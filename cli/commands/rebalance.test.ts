@@ -4,7 +4,7 @@ import {
   l2Status,
   node,
   pod,
-  runsWith,
+  statusWithSettings,
   resource,
   service,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
@@ -142,7 +142,7 @@ test.each<[string, string, Partial<Snapshot>, number, RegExp]>([
 });
 
 test("moves nothing that would fail back at once", async () => {
-  const speakerStatuses = [runsWith("node1", { failback: "rank" })];
+  const speakerStatuses = [statusWithSettings("node1", { failback: "rank" })];
   expect(await herald("rebalance --yes", { ...UNEVEN, speakerStatuses })).toMatchObject({
     out: "",
     err: expect.stringContaining(

@@ -8,7 +8,7 @@ import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { splitKey } from "../../lib/kube/objects.ts";
-import { changesOf, type Cluster, openCluster } from "../cluster/open-cluster.ts";
+import { watchCluster, type Cluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import type { CliContext } from "../context.ts";
 import {
@@ -52,7 +52,7 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
     if (!flags.watch) return;
 
     const shown = new Map(first.map((each) => [each.service, JSON.stringify(cells(each, flags))]));
-    for await (const view of changesOf(cluster)) {
+    for await (const view of watchCluster(cluster)) {
       const changed = (await list(view)).filter(
         (each) => shown.get(each.service) !== JSON.stringify(cells(each, flags)),
       );

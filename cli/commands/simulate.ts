@@ -1,6 +1,6 @@
 /** `kubectl herald simulate`: which addresses a drain moves. It changes nothing. */
 import { buildCommand, buildRouteMap } from "@stricli/core";
-import { type Move, simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
+import { type PredictedMove, simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
 import { singleNodeServicesOf } from "../../lib/diagnosis/reports/single-node-services.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
@@ -42,7 +42,7 @@ export const simulateCommands = buildRouteMap({
   },
 });
 
-function describe(moves: readonly Move[]): Block[] {
+function describe(moves: readonly PredictedMove[]): Block[] {
   if (moves.length === 0) return [paragraph("No address moves.")];
   return [
     table(

@@ -5,7 +5,7 @@
 import { buildCommand } from "@stricli/core";
 import { isAbout, type Problem } from "../../lib/diagnosis/problem.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
-import { isOnPurpose } from "../../lib/diagnosis/reachability/result.ts";
+import { isScaledToZero } from "../../lib/diagnosis/reachability/result.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import { type Finding, findingsOf } from "../../lib/diagnosis/summary/findings.ts";
@@ -16,7 +16,12 @@ import { isNotFound } from "../../lib/kube/client.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus, type LeaderStatus } from "../../lib/status/parse-statuses.ts";
-import { type Cluster, limitOf, openCluster, readAgain } from "../cluster/open-cluster.ts";
+import {
+  type Cluster,
+  namespaceFilterOf,
+  openCluster,
+  readAgain,
+} from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import { limitReport } from "../cluster/show.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
@@ -50,7 +55,7 @@ export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
     const isNamed = named.size > 0;
     const isSelected = isNamed
       ? (key: string) => named.has(key)
-      : await selectServices(cluster, flags, limitOf(cluster));
+      : await selectServices(cluster, flags, namespaceFilterOf(cluster));
     const entries = [...cluster.view.services.values()].filter(({ info }) => isSelected(info.key));
     await withProgress(this, "Asking the speakers for a test", (show) =>
       testAgain(entries, cluster, show),
@@ -103,7 +108,7 @@ function resultOf(
 function exitCodeOf(services: readonly ServiceReport[], isNamed: boolean): number {
   // Services that are scaled to zero or can't be tested count only if the user has named them.
   const counts = ({ problem, state, awaitsTest }: ServiceReport): boolean =>
-    problem === undefined ? state !== "untested" || awaitsTest === true : !isOnPurpose(problem);
+    problem === undefined ? state !== "untested" || awaitsTest === true : !isScaledToZero(problem);
   const counted = isNamed ? services : services.filter(counts);
   const isInconclusive = ({ state }: ServiceReport): boolean =>
     state === "untested" || state === "uncertain";

@@ -45,7 +45,10 @@ export function normalizePartial(words: readonly string[]): string[] {
 }
 
 /** The value of the last flag that has one of these names. */
-export function valueOf(words: readonly string[], ...names: readonly string[]): string | undefined {
+export function flagValueOf(
+  words: readonly string[],
+  ...names: readonly string[]
+): string | undefined {
   const { flags } = split(words);
   return flags.findLast((_, index) => names.includes(flags[index - 1] ?? ""));
 }

@@ -12,7 +12,7 @@ const LABEL = /^( +(?:-\w +)?\S+ {2,}| *)(.*)$/;
 const GROUP_USAGE = /^USAGE\n(?: {2}.*\n)*? {2}(.*) --help\n(?: {2}.*\n)*(?=[^]*\nCOMMANDS\n)/;
 
 /** A stream that writes to `stream`, and wraps each line with a hanging indent. */
-export function wrapping(context: CliContext, stream: Stream): Stream {
+export function lineWrappingStream(context: CliContext, stream: Stream): Stream {
   return {
     write(text) {
       // Shorten the usage of a group, because the section COMMANDS lists its commands too.

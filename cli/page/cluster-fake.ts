@@ -79,13 +79,13 @@ export function fakeCluster({ nodes: nodeCount, services: count, down }: FakeClu
 }
 
 function fakeService(index: number, nodes: readonly string[]): FakeService {
-  const round = Math.floor(index / NAMES.length);
+  const repetition = Math.floor(index / NAMES.length);
   const usesBgp = index % 5 === 4;
   const number = usesBgp ? Math.floor(index / 5) : index - Math.floor(index / 5);
   const host = number + 1;
-  const first = number + Math.floor(number / 7) * round;
+  const first = number + Math.floor(number / 7) * repetition;
   return {
-    name: `${NAMES[index % NAMES.length]}${round === 0 ? "" : `-${round}`}`,
+    name: `${NAMES[index % NAMES.length]}${repetition === 0 ? "" : `-${repetition}`}`,
     address: `${usesBgp ? "198.18" : "192.168"}.${8 + (host >> 8)}.${host & 255}`,
     usesBgp,
     nodes: [first, first + 1 + (index % (nodes.length - 1))].map(

@@ -5,7 +5,7 @@
 
 import { ANNOUNCED, wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 import {
-  isOnPurpose,
+  isScaledToZero,
   type Reachability,
   type UnreachableReason,
 } from "../../lib/diagnosis/reachability/result.ts";
@@ -75,7 +75,7 @@ export function announcedEvent(
 ): EventBody | undefined {
   if (reachability?.kind !== "unreachable" || condition === undefined) return undefined;
   return {
-    type: isOnPurpose(reachability) ? "Normal" : "Warning",
+    type: isScaledToZero(reachability) ? "Normal" : "Warning",
     reason: reachability.isAnnounced === true ? "NotReachable" : "NotAnnounced",
     message: condition.message,
   };

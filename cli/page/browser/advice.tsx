@@ -9,14 +9,14 @@ import {
 } from "../../../lib/diagnosis/reports/single-node-services.ts";
 import { countOf } from "../../../lib/diagnosis/wording.ts";
 import { Icon } from "./icons.tsx";
-import { Card, Link, useFirst } from "./layout.tsx";
+import { Card, Link, useShowMore } from "./layout.tsx";
 
 export function AdviceCard({
   services,
 }: {
   readonly services: readonly SingleNodeService[];
 }): JSX.Element {
-  const [shown, more] = useFirst(services, 3);
+  const [shown, more] = useShowMore(services, 3);
   return (
     <Card title="Advice" class="advice">
       <ul class="rows">

@@ -1,7 +1,7 @@
 /** Building blocks that all parts of the page share. */
 import type { ComponentChildren, JSX } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
-import { Select, type Selection } from "./selection.ts";
+import { SelectContext, type Selection } from "./selection.ts";
 
 interface CardProps {
   readonly title: string;
@@ -27,7 +27,10 @@ export function Card({ title, note, class: name = "", children }: CardProps): JS
 const MORE = 100;
 
 /** The first items of a list, and a button that adds more. */
-export function useFirst<T>(items: readonly T[], count: number): [readonly T[], ComponentChildren] {
+export function useShowMore<T>(
+  items: readonly T[],
+  count: number,
+): [readonly T[], ComponentChildren] {
   const [limit, setLimit] = useState(count);
   const hidden = items.length - limit;
   const button = hidden > 0 && (
@@ -45,7 +48,7 @@ interface LinkProps extends Selection {
 
 /** Opens the details of a Service, a node, or a router. */
 export function Link({ kind, name, children = name }: LinkProps): JSX.Element {
-  const select = useContext(Select);
+  const select = useContext(SelectContext);
   return (
     <button type="button" class="link" onClick={() => select({ kind, name })}>
       {children}
@@ -54,14 +57,14 @@ export function Link({ kind, name, children = name }: LinkProps): JSX.Element {
 }
 
 /** A list of terms and their values. Terms without a value are left out. */
-export function Facts({
-  of,
+export function DescriptionList({
+  values,
 }: {
-  readonly of: Readonly<Record<string, ComponentChildren>>;
+  readonly values: Readonly<Record<string, ComponentChildren>>;
 }): JSX.Element {
   return (
     <dl>
-      {Object.entries(of)
+      {Object.entries(values)
         .filter(([, value]) => Boolean(value))
         .map(([term, value]) => (
           <div key={term}>

@@ -10,7 +10,7 @@ import { ClusterMap } from "./map/cluster-map.tsx";
 import { PlaygroundProvider, RequestChart } from "./playground.tsx";
 import { Pools } from "./pools.tsx";
 import { Problems } from "./problems.tsx";
-import { Select, type Selection } from "./selection.ts";
+import { SelectContext, type Selection } from "./selection.ts";
 import { useReport, useServiceDetails } from "./server.ts";
 import { Services } from "./services.tsx";
 import { Timeline } from "./timeline.tsx";
@@ -20,15 +20,15 @@ const DISCONNECTED =
   "This page may be out of date.";
 
 function Page(): JSX.Element {
-  const { report, trouble } = useReport();
+  const { report, fetchError } = useReport();
   if (report === undefined) {
     return (
       <p role="status" class="loading">
-        {trouble ?? "Loading..."}
+        {fetchError ?? "Loading..."}
       </p>
     );
   }
-  const alert = trouble === undefined && !report.isConnected ? DISCONNECTED : trouble;
+  const alert = fetchError === undefined && !report.isConnected ? DISCONNECTED : fetchError;
   const dashboard = <Dashboard report={report} alert={alert} />;
   return report.isPlayground ? <PlaygroundProvider>{dashboard}</PlaygroundProvider> : dashboard;
 }
@@ -53,7 +53,7 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
     );
   }, []);
   return (
-    <Select value={toggle}>
+    <SelectContext value={toggle}>
       <TopBar
         cluster={report.cluster}
         isLive={alert === undefined}
@@ -77,7 +77,7 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
         </div>
         {selection !== undefined && <Details selection={selection} report={report} path={path} />}
       </main>
-    </Select>
+    </SelectContext>
   );
 }
 

@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext, type JSX } from "preact";
 import { useContext, useState } from "preact/hooks";
 import type { RequestBucket } from "../model/playground.ts";
-import { BAR_MS, barsOf, longestApart, middleOf, outagesOf, totalOf } from "../model/requests.ts";
+import { BAR_MS, barsOf, outagesToLabel, middleOf, outagesOf, totalOf } from "../model/requests.ts";
 import { Icon } from "./icons.tsx";
 import { Card, formatCount } from "./layout.tsx";
 import { type RemotePlayground, usePlayground } from "./server.ts";
@@ -77,7 +77,7 @@ export function RequestChart(): JSX.Element {
     <Card title="Client requests to the Service web" class="chart" note={legend}>
       <div class="plot">
         <Bars bars={barsOf(buckets)} start={start} />
-        {longestApart(outagesOf(buckets), LABEL_MS).map((outage) => (
+        {outagesToLabel(outagesOf(buckets), LABEL_MS).map((outage) => (
           <span
             key={outage.start}
             class="outage"

@@ -2,12 +2,12 @@
 import type { JSX } from "preact";
 import type { PoolReport, PoolUse } from "../../../lib/diagnosis/reports/pool-report.ts";
 import { listOf } from "../../../lib/diagnosis/wording.ts";
-import { Card, formatCount, useFirst } from "./layout.tsx";
+import { Card, formatCount, useShowMore } from "./layout.tsx";
 
 const NEARLY_FULL = 0.9;
 
 export function Pools({ pools }: { readonly pools: readonly PoolReport[] }): JSX.Element {
-  const [shown, more] = useFirst(
+  const [shown, more] = useShowMore(
     pools.toSorted((a, b) => shareOfPool(b) - shareOfPool(a)),
     6,
   );

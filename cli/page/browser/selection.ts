@@ -8,4 +8,6 @@ export interface Selection {
 }
 
 /** The function that changes the selection. Undefined clears the selection. */
-export const Select = createContext<(selection: Selection | undefined) => void>(() => undefined);
+export const SelectContext = createContext<(selection: Selection | undefined) => void>(
+  () => undefined,
+);

@@ -33,26 +33,26 @@ export interface LiveReport {
   /** Undefined until the first report arrives. */
   readonly report: PageReport | undefined;
   /** Why the page can't get a new report. Undefined if it can. */
-  readonly trouble: string | undefined;
+  readonly fetchError: string | undefined;
 }
 
 /** The newest report, for as long as the page is open. */
 export function useReport(): LiveReport {
   const [report, setReport] = useState<PageReport>();
-  const [trouble, setTrouble] = useState<string>();
-  useEffect(() => void follow(setReport, setTrouble), []);
-  return { report, trouble };
+  const [fetchError, setFetchError] = useState<string>();
+  useEffect(() => void pollReports(setReport, setFetchError), []);
+  return { report, fetchError };
 }
 
-async function follow(
+async function pollReports(
   onReport: (report: PageReport) => void,
-  onTrouble: (message: string | undefined) => void,
+  onError: (message: string | undefined) => void,
 ): Promise<never> {
   let etag: string | undefined;
   for (;;) {
     try {
       const response = await request("report", "GET", etag);
-      onTrouble(undefined);
+      onError(undefined);
       if (!response.ok) continue;
       const report = (await response.json()) as PageReport;
       etag = response.headers.get("etag") ?? undefined;
@@ -62,7 +62,7 @@ async function follow(
       await pause(Math.min(50 + report.services.length, RETRY_MS));
     } catch (error) {
       etag = undefined;
-      onTrouble((error as Error).message);
+      onError((error as Error).message);
       await pause(RETRY_MS);
     }
   }
@@ -95,7 +95,7 @@ export interface RemotePlayground extends PlaygroundState {
 /** Follows the state of the playground. Call it only if the server has a playground. */
 export function usePlayground(): RemotePlayground {
   const [state, setState] = useState<PlaygroundState>({ unplugged: [], requests: [] });
-  useEffect(() => void followPlayground(setState), []);
+  useEffect(() => void pollPlayground(setState), []);
   const setPower = async (node: string, isOn: boolean): Promise<void> => {
     const action = isOn ? "plug-in" : "unplug";
     const response = await request(`${action}?node=${encodeURIComponent(node)}`, "POST");
@@ -104,7 +104,7 @@ export function usePlayground(): RemotePlayground {
   return { ...state, setPower };
 }
 
-async function followPlayground(onState: (state: PlaygroundState) => void): Promise<never> {
+async function pollPlayground(onState: (state: PlaygroundState) => void): Promise<never> {
   for (;;) {
     try {
       const response = await request("playground");

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { countOf } from "../../../lib/diagnosis/wording.ts";
 import type { MapService } from "../model/page-report.ts";
 import { toneOfService } from "../model/summary.ts";
-import { Card, formatCount, Link, useFirst } from "./layout.tsx";
+import { Card, formatCount, Link, useShowMore } from "./layout.tsx";
 
 const STATES = {
   reachable: "Reachable",
@@ -26,7 +26,7 @@ export function Services({ services, total }: ServicesProps): JSX.Element {
   const sorted = services.toSorted(
     (a, b) => ORDER[a.severity ?? "good"] - ORDER[b.severity ?? "good"],
   );
-  const [shown, more] = useFirst(sorted, 10);
+  const [shown, more] = useShowMore(sorted, 10);
   const matching = services.length === total ? "" : `${formatCount(services.length)} of `;
   return (
     <Card title="Services" class="services" note={`${matching}${formatCount(total)}`}>

@@ -1,12 +1,12 @@
 /** Failovers and handovers: the last hour at a glance, and a line for each. */
 import type { JSX } from "preact";
 import type { Incident } from "../model/incidents.ts";
-import { Card, formatDuration, Link, Time, useFirst, useNow } from "./layout.tsx";
+import { Card, formatDuration, Link, Time, useShowMore, useNow } from "./layout.tsx";
 
 const HOUR_MS = 3_600_000;
 
 export function Timeline({ incidents }: { readonly incidents: readonly Incident[] }): JSX.Element {
-  const [shown, more] = useFirst(incidents, 4);
+  const [shown, more] = useShowMore(incidents, 4);
   return (
     <Card title="Failovers" class="timeline">
       <LastHour incidents={incidents} />
@@ -48,7 +48,7 @@ function LastHour({ incidents }: { readonly incidents: readonly Incident[] }): J
 
 function Entry({ incident }: { readonly incident: Incident }): JSX.Element {
   const { at, isFailover, message, interruptionMs } = incident;
-  const [moves, more] = useFirst(incident.moves, 8);
+  const [moves, more] = useShowMore(incident.moves, 8);
   return (
     <li>
       <details class={`incident ${isFailover ? "error" : "planned"}`}>

@@ -7,7 +7,7 @@ import { type ClusterReport, reportOf } from "../../../lib/diagnosis/summary/clu
 import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
 import { timelineOf } from "../../../lib/diagnosis/view/timeline.ts";
 import { type Incident, incidentsOf } from "./incidents.ts";
-import { naturally, type Router, routersOf } from "./routers.ts";
+import { compareNaturally, type Router, routersOf } from "./routers.ts";
 
 export interface PageReport {
   /** The name of the kubeconfig's context. */
@@ -80,7 +80,7 @@ function nodesOf({ nodes, sessions }: ClusterReport, { snapshot }: ClusterView):
     sessions.filter(({ state }) => state !== "Established").map(({ node }) => node),
   );
   return nodes
-    .toSorted((a, b) => naturally(a.name, b.name))
+    .toSorted((a, b) => compareNaturally(a.name, b.name))
     .map(({ name, ready, speaker, obstacle, down }) => ({
       name,
       ready,

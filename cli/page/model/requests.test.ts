@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { barsOf, longestApart, outagesOf } from "./requests.ts";
+import { barsOf, outagesToLabel, outagesOf } from "./requests.ts";
 
 const buckets = [
   { at: 0, ok: 2, failed: 0 },
@@ -20,7 +20,7 @@ test("keeps the longest of outages that are close together", () => {
   const short = { start: 0, end: 100 };
   const long = { start: 2_000, end: 4_000 };
   const later = { start: 20_000, end: 20_100 };
-  expect(longestApart([short, long, later], 10_000)).toEqual([long, later]);
+  expect(outagesToLabel([short, long, later], 10_000)).toEqual([long, later]);
 });
 
 test("sums up half a second in a bar", () => {

@@ -30,7 +30,7 @@ export function middleOf({ start, end }: Outage): number {
 }
 
 /** Leaves out each outage whose middle is within `distanceMs` of a longer one that stays. */
-export function longestApart(outages: readonly Outage[], distanceMs: number): Outage[] {
+export function outagesToLabel(outages: readonly Outage[], distanceMs: number): Outage[] {
   const lengthOf = ({ start, end }: Outage): number => end - start;
   const kept: Outage[] = [];
   for (const outage of outages.toSorted((a, b) => lengthOf(b) - lengthOf(a))) {

@@ -16,7 +16,7 @@ export interface Router {
 }
 
 /** The order in which node2 comes before node10. */
-export const naturally = new Intl.Collator("en", { numeric: true }).compare;
+export const compareNaturally = new Intl.Collator("en", { numeric: true }).compare;
 
 /** @param down names of the nodes that are down */
 export function routersOf(parts: ClusterParts, down: ReadonlySet<string>): Router[] {
@@ -29,11 +29,11 @@ export function routersOf(parts: ClusterParts, down: ReadonlySet<string>): Route
   ];
   const sessions = Map.groupBy(all, ({ peer, vrf }) => nameOf(peer, vrf));
   const names = new Set([...peers.keys(), ...sessions.keys()]);
-  return [...names].sort(naturally).map((name) => ({
+  return [...names].sort(compareNaturally).map((name) => ({
     name,
     peers: (peers.get(name) ?? []).map((peer) => peer.name),
     asn: peers.get(name)?.[0]?.peerAsn.toString(),
-    sessions: (sessions.get(name) ?? []).toSorted((a, b) => naturally(a.node, b.node)),
+    sessions: (sessions.get(name) ?? []).toSorted((a, b) => compareNaturally(a.node, b.node)),
   }));
 }
 

@@ -13,9 +13,9 @@ export interface Wire {
   readonly isOnPath: boolean;
 }
 
-export const NETWORK = "network";
+export const NETWORK_ANCHOR = "network";
 /** The frame around all nodes. */
-export const ALL_NODES = "nodes";
+export const ALL_NODES_ANCHOR = "nodes";
 
 export function anchorOf(kind: "router" | "node" | "pods", name: string): string {
   return `${kind} ${name}`;
@@ -43,7 +43,7 @@ export function uplinksThrough(report: PageReport, router: string): Wire[] {
 
 function layer2Wire({ name, isDown }: MapNode, path?: ServiceDetails): Wire {
   return {
-    from: NETWORK,
+    from: NETWORK_ANCHOR,
     to: anchorOf("node", name),
     kind: "layer2",
     isUp: !isDown,
@@ -85,11 +85,11 @@ export function podWiresOf({ pods, isLocal }: ServiceDetails, entries: readonly 
 }
 
 /** One wire from each source to the frame of all nodes, for nodes that fill several rows. */
-export function bundled(uplinks: readonly Wire[]): Wire[] {
+export function bundleUplinks(uplinks: readonly Wire[]): Wire[] {
   return [...Map.groupBy(uplinks, ({ from }) => from)].map(([from, wires]) => ({
     from,
-    to: ALL_NODES,
-    kind: from === NETWORK ? "layer2" : "bgp",
+    to: ALL_NODES_ANCHOR,
+    kind: from === NETWORK_ANCHOR ? "layer2" : "bgp",
     isUp: wires.some(({ isUp }) => isUp),
     isOnPath: wires.some(({ isOnPath }) => isOnPath),
   }));

@@ -14,7 +14,7 @@ import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export function networkProblems(view: ClusterView): Problem[] {
-  return [...reportedBySpeakers(view), ...contestedServices(view)];
+  return [...reportedBySpeakers(view), ...overwrittenServices(view)];
 }
 
 /** The speaker that reaches the fewest others comes first, because it's the likely cause. */
@@ -31,19 +31,19 @@ function reportedBySpeakers({ cluster: { reports } }: ClusterView): Problem[] {
   });
 }
 
-function contestedServices({ snapshot, services }: ClusterView): Problem[] {
+function overwrittenServices({ snapshot, services }: ClusterView): Problem[] {
   const state = snapshot.configurationStates.find(
     ({ metadata }) => metadata.name === CONTROLLER_STATE,
   );
   // The CRD's schema guarantees the shape.
-  const contested = (fieldsOf(state?.status)["contestedServices"] ?? []) as ContestedService[];
-  return contested
+  const overwritten = (fieldsOf(state?.status)["contestedServices"] ?? []) as ContestedService[];
+  return overwritten
     .filter(({ at }) => Date.parse(snapshot.at) - Date.parse(at) <= CONTESTED_MS)
     .filter(({ service }) => services.has(service))
-    .map(aboutContested);
+    .map(aboutOverwrittenService);
 }
 
-function aboutContested({ service: key, reason }: ContestedService): Problem {
+function aboutOverwrittenService({ service: key, reason }: ContestedService): Problem {
   const { namespace, name } = splitKey(key);
   return {
     severity: reason === "StatusContested" ? "error" : "warning",

@@ -10,7 +10,7 @@ import { describePoolWarning } from "../../status/network-faults.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { SpeakerReports } from "../cluster/speaker-reports.ts";
 import type { Problem } from "../problem.ts";
-import { createAdvertisement } from "../reachability/unannounced.ts";
+import { advertisementAdvice } from "../reachability/unannounced.ts";
 import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -48,7 +48,7 @@ export function poolProblems(
         subject,
         reason: "PoolNotAnnounced",
         message: `No advertisement includes pool "${name}", so no node announces its addresses.`,
-        ...createAdvertisement(name, cluster),
+        ...advertisementAdvice(name, cluster),
       });
     }
     for (const warning of warningsAbout(pool, view, services)) {

@@ -6,7 +6,7 @@ import {
   node,
   pod,
   resource,
-  runsWith,
+  statusWithSettings,
   service,
   session,
   snapshotWith,
@@ -24,7 +24,7 @@ function reported(status: SpeakerStatus): Partial<Snapshot> {
   return { speakerStatuses: [speakerStatus("node1", status)] };
 }
 
-function contested(at: string, reason = "StatusContested"): Partial<Snapshot> {
+function overwritten(at: string, reason = "StatusContested"): Partial<Snapshot> {
   const contestedServices = [{ service: "default/web", reason, at }];
   return { configurationStates: [resource("controller", {}, { contestedServices })] };
 }
@@ -232,15 +232,19 @@ describe("problems", () => {
     ],
     [
       "another program that writes the status of a Service",
-      contested("2026-01-01T11:59:50Z"),
+      overwritten("2026-01-01T11:59:50Z"),
       ["error StatusContested Service/web"],
     ],
     [
       "an operator that removes Herald's annotation",
-      contested("2026-01-01T11:59:50Z", "MetadataContested"),
+      overwritten("2026-01-01T11:59:50Z", "MetadataContested"),
       ["warning MetadataContested Service/web"],
     ],
-    ["no program that wrote the status of a Service before", contested("2026-01-01T11:58:00Z"), []],
+    [
+      "no program that wrote the status of a Service before",
+      overwritten("2026-01-01T11:58:00Z"),
+      [],
+    ],
     [
       "speakers that Pod Security forbids",
       {
@@ -383,7 +387,7 @@ describe("problems", () => {
       service("internal", undefined, { type: "ClusterIP" }),
     ];
     expect(explainCluster(snapshotWith({ services })).services).toEqual([]);
-    const speakerStatuses = [runsWith("node1", { loadBalancerClass: "other" })];
+    const speakerStatuses = [statusWithSettings("node1", { loadBalancerClass: "other" })];
     expect(
       explainCluster(snapshotWith({ services, speakerStatuses })).services.map(
         ({ state }) => state,
@@ -406,13 +410,16 @@ describe("problems", () => {
 test("one node's report doesn't decide the settings of the cluster", () => {
   const lie = { loadBalancerClass: "x", connectionDraining: true, answerPing: true };
   const snapshot = snapshotWith({
-    speakerStatuses: [runsWith("node1", { ...lie, failback: "rank" }), runsWith("node2", {})],
+    speakerStatuses: [
+      statusWithSettings("node1", { ...lie, failback: "rank" }),
+      statusWithSettings("node2", {}),
+    ],
   });
   const { speakers } = viewOf(snapshot).cluster.parts;
   expect(speakers).toEqual(viewOf(snapshotWith()).cluster.parts.speakers);
   expect(
     problemsOf({
-      speakerStatuses: [runsWith("node1", lie)],
+      speakerStatuses: [statusWithSettings("node1", lie)],
       configurationStates: [resource("controller", {}, { result: "Valid" })],
     }),
   ).toEqual(["warning SpeakerClassDiffers Node/node1"]);

@@ -22,20 +22,20 @@ export function serviceLbProblems({ environment, services }: ClusterView): Probl
     const all = (environment?.systemDaemonSets ?? []).filter(
       (each) => serviceOf(each, distribution) !== "/",
     );
-    const contested = all.filter((each) => services.has(serviceOf(each, distribution)));
-    const first = contested[0] ?? all[0];
+    const handledByBoth = all.filter((each) => services.has(serviceOf(each, distribution)));
+    const first = handledByBoth[0] ?? all[0];
     if (first === undefined) return [];
     const { namespace, name } = namespacedNameOf(first.metadata);
-    const names = listOf(contested.map((each) => serviceOf(each, distribution)));
+    const names = listOf(handledByBoth.map((each) => serviceOf(each, distribution)));
     // Its `onChangeEndpointSlice` and `updateStatus` don't read a Service's class.
     const effect =
-      contested.length > 0
+      handledByBoth.length > 0
         ? `also handles ${names}. It and Herald overwrite each other's IP addresses.`
         : "is running. It can clear the IP addresses of Herald's Services whenever their pods " +
           "change, even if they have a loadBalancerClass.";
     return [
       {
-        severity: contested.length > 0 ? "error" : "warning",
+        severity: handledByBoth.length > 0 ? "error" : "warning",
         subject: { kind: "DaemonSet", namespace, name },
         reason: "ServiceLBRuns",
         message: `ServiceLB, the load balancer of ${distribution}, ${effect}`,

@@ -10,7 +10,7 @@ import type { Snapshot } from "./snapshot.ts";
 const NAMESPACE = "metallb-system";
 export const NOW = "2026-01-01T12:00:00Z";
 /** An argument of another application's pods, which no output may contain. */
-export const STRANGER_SECRET = "license-key-of-a-stranger";
+export const OTHER_APP_SECRET = "license-key-of-a-stranger";
 
 const CRASHING = {
   phase: "Running",
@@ -48,8 +48,8 @@ export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
       pod("speaker", "node1"),
       pod("speaker", "node2"),
       pod("speaker", "node3"),
-      strangerPod("node2"),
-      { ...strangerPod("node3"), status: CRASHING },
+      otherAppPod("node2"),
+      { ...otherAppPod("node3"), status: CRASHING },
     ],
     namespaces: [{ metadata: { name: NAMESPACE } }],
     ...changes,
@@ -147,8 +147,8 @@ export function pod(component: "speaker" | "controller", nodeName: string, phase
 }
 
 /** A pod of another application in Herald's namespace, with the label of a controller. */
-export function strangerPod(nodeName: string): Pod {
-  const args = [`--maxmind-license-key=${STRANGER_SECRET}`];
+export function otherAppPod(nodeName: string): Pod {
+  const args = [`--maxmind-license-key=${OTHER_APP_SECRET}`];
   return {
     metadata: {
       namespace: NAMESPACE,
@@ -244,7 +244,10 @@ export function speakerStatus(reporter: string, status: SpeakerStatus): CustomRe
 }
 
 /** The SpeakerStatus of a speaker whose other settings are the defaults. */
-export function runsWith(reporter: string, settings: Partial<SpeakerSettings>): CustomResource {
+export function statusWithSettings(
+  reporter: string,
+  settings: Partial<SpeakerSettings>,
+): CustomResource {
   const defaults = { ignoreExcludeLb: false, connectionDraining: false, answerPing: false };
   return speakerStatus(reporter, { settings: { failback: "sticky", ...defaults, ...settings } });
 }

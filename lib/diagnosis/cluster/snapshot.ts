@@ -74,7 +74,7 @@ export interface SnapshotSource {
  *
  * @param own Herald's namespace
  */
-export function selectionOf(
+export function listOptionsOf(
   { scope }: SnapshotSource,
   own: string,
 ): { readonly namespace?: string; readonly fieldSelector?: string } {

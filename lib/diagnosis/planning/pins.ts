@@ -32,7 +32,7 @@ export function unpinCommand(key: string): ShellCommand {
 }
 
 /** Why the leader keeps these addresses if one of them is its own. Undefined otherwise. */
-export function whyOwned(
+export function whyNodeAddressStays(
   leader: string,
   addresses: readonly string[],
   { cluster }: ClusterView,

@@ -8,10 +8,10 @@ import {
   service,
   snapshotWith,
 } from "../cluster/snapshot-fake.ts";
-import { type Move, simulateDrain } from "./simulate-drain.ts";
+import { type PredictedMove, simulateDrain } from "./simulate-drain.ts";
 
 /** "web: node1 -> node2, ..." and the sentence. */
-function textOf(moves: readonly Move[]): string[] {
+function textOf(moves: readonly PredictedMove[]): string[] {
   return moves.map(
     ({ service: key, from, to = "no node", message }) =>
       `${key.split("/")[1]}: ${from} -> ${to}: ${message}`,

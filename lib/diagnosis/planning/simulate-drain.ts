@@ -4,10 +4,10 @@
  */
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { type ClusterView, type ServiceEntry, viewOf } from "../view/cluster-view.ts";
-import { electedNode } from "./succession.ts";
+import { electedNode } from "./leader-prediction.ts";
 
 /** What a drain does to a Service. */
-export interface Move {
+export interface PredictedMove {
   /** "namespace/name". */
   readonly service: string;
   readonly addresses: readonly string[];
@@ -19,7 +19,7 @@ export interface Move {
   readonly message: string;
 }
 
-export function simulateDrain(snapshot: Snapshot, node: string): Move[] {
+export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[] {
   const now = viewOf(snapshot);
   const drained = viewOf({
     ...snapshot,
@@ -30,8 +30,8 @@ export function simulateDrain(snapshot: Snapshot, node: string): Move[] {
   });
   const { connectionDraining = false } = now.cluster.parts.speakers.settings;
   const led = groupsOf(now, node);
-  const early: Move[] = [];
-  const late: Move[] = [];
+  const early: PredictedMove[] = [];
+  const late: PredictedMove[] = [];
   for (const [group, entries] of led) {
     // All rows of a group have the same candidates.
     const [row] = entries.flatMap(({ info }) => drained.table.firstRowOf(info.key) ?? []);
@@ -105,7 +105,7 @@ function groupsOf(
  * The Services that only this node announces over BGP. The drain doesn't affect other BGP Services,
  * because routers already have the routes of the other nodes.
  */
-function lostRoutes({ services }: ClusterView, node: string): Move[] {
+function lostRoutes({ services }: ClusterView, node: string): PredictedMove[] {
   const only = [...services.values()].filter(
     ({ leader, sent }) =>
       leader === undefined && sent.length > 0 && sent.every((route) => route.node === node),
@@ -119,6 +119,8 @@ function lostRoutes({ services }: ClusterView, node: string): Move[] {
   }));
 }
 
-function subjectOf({ info: { key, ingress } }: ServiceEntry): Pick<Move, "service" | "addresses"> {
+function subjectOf({
+  info: { key, ingress },
+}: ServiceEntry): Pick<PredictedMove, "service" | "addresses"> {
   return { service: key, addresses: ingress.flatMap((address) => address ?? []) };
 }

@@ -24,9 +24,9 @@ export function explainSharedAddress(
   const [first] = failing;
   if (first === undefined) return undefined;
   const [node] = first.nodes;
-  const homes = [...serving.nodes.keys()].toSorted();
-  if (homes.length > 0 && homes.every((home) => cluster.parts.notReady.has(home))) {
-    const message = `The Service has pods only on nodes that are down: ${listOf(homes)}.`;
+  const podNodes = [...serving.nodes.keys()].toSorted();
+  if (podNodes.length > 0 && podNodes.every((each) => cluster.parts.notReady.has(each))) {
+    const message = `The Service has pods only on nodes that are down: ${listOf(podNodes)}.`;
     return unreachable("NoReadyEndpoint", message, "Start those nodes, or move the pods.");
   }
   const fault = unreachable(

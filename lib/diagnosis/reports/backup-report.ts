@@ -3,7 +3,7 @@
  * time, because making it for thousands would be slow.
  */
 
-import { ableCandidates, electedNode } from "../planning/succession.ts";
+import { readyCandidates, electedNode } from "../planning/leader-prediction.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface BackupReport {
@@ -21,7 +21,7 @@ export function backupOf(service: string, view: ClusterView): BackupReport | und
   if (row === undefined) return { others: [] };
   // On a shared IP, a backup of the VIP doesn't have to serve this Service.
   const { candidates = row.candidates } = view.table.announcementOf(service) ?? {};
-  const able = ableCandidates({ candidates }, view.cluster).map(({ node }) => node);
+  const able = readyCandidates({ candidates }, view.cluster).map(({ node }) => node);
   const next = electedNode(row, view.cluster, leader);
   return {
     ...(next !== undefined && able.includes(next) && { next }),

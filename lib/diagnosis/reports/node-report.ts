@@ -3,7 +3,7 @@ import { nonEmpty } from "../../non-empty.ts";
 import type { Serving } from "../../placement/eligibility.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
-import { describeObstacles } from "../reachability/node-obstacles.ts";
+import { describeIneligibility } from "../reachability/ineligible-nodes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface NodeReport {
@@ -46,7 +46,9 @@ export function nodeReports(view: ClusterView): NodeReport[] {
     const info = nodeInfo(node);
     const { name } = info;
     const speaker = speakerStateOf(name, speakers);
-    const blocked = hasAdvertisements ? nonEmpty(describeObstacles([info], criteria)) : undefined;
+    const blocked = hasAdvertisements
+      ? nonEmpty(describeIneligibility([info], criteria))
+      : undefined;
     const since = downNodes.get(name);
     const whyNoSpeaker = since === undefined ? "no speaker is ready there" : "the node is down";
     const obstacle = speaker === "ready" ? blocked : whyNoSpeaker;

@@ -7,7 +7,7 @@
 import { isAbout, type Problem } from "../problem.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { assignmentOf } from "./service-report.ts";
+import { assignmentConditionOf } from "./service-report.ts";
 
 /** @param key "namespace/name", also of a Service that Herald doesn't handle */
 export function problemsOfService(
@@ -26,7 +26,7 @@ function relationTo(key: string, { services, cluster }: ClusterView): (each: Pro
   if (entry === undefined) return () => false;
   const pool = poolOfService(entry.info, cluster)?.name;
   if (pool === undefined) {
-    const refusal = assignmentOf(entry.object.status)?.reason;
+    const refusal = assignmentConditionOf(entry.object.status)?.reason;
     return (problem) => mayWithholdAddress(problem, refusal);
   }
   const { config, bgp } = cluster.parts;

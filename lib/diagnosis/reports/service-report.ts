@@ -12,7 +12,7 @@ import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import { describeStaleRoutes, type StaleRoute } from "../reachability/stale-routes.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
-import { entryFor, historyOf, type TimelineEntry } from "../view/timeline.ts";
+import { takeoverEntryOf, historyOf, type TimelineEntry } from "../view/timeline.ts";
 
 /** The states of a Service, and what each means for clients. */
 const HEALTH = {
@@ -167,7 +167,7 @@ function isStarting(reason: string, entry: ServiceEntry, { snapshot }: ClusterVi
 }
 
 function explainPending(service: Service, { cluster }: ClusterView): Explanation {
-  const condition = assignmentOf(service.status);
+  const condition = assignmentConditionOf(service.status);
   if (condition?.status === "False") {
     const { reason, message } = condition;
     // The message names the fixes. Only the user knows whether the request or the pool is wrong.
@@ -182,7 +182,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
 }
 
 /** The controller's condition about the address. */
-export function assignmentOf(status: Service["status"]): Condition | undefined {
+export function assignmentConditionOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
 }
 
@@ -192,7 +192,7 @@ function layer2Report(
   draining: { readonly node: string; readonly formerLeader: string } | undefined,
 ): Layer2Report {
   const { node, since = "", reason, mac = "", interfaces } = leader;
-  const why = describeLeaderReason(reason, entryFor(leader, history)?.from) ?? "";
+  const why = describeLeaderReason(reason, takeoverEntryOf(leader, history)?.from) ?? "";
   const drains = draining?.node === node ? { drainsThrough: draining.formerLeader } : {};
   return { node, since, why, mac, interfaces, ...drains };
 }

@@ -51,7 +51,7 @@ const WITH_ALL_PODS = new Set(["NoReadyEndpoint", "NoSpeaker", "NoController"]);
 /** Errors first, and otherwise in the order of the problems. */
 export function findingsOf(problems: readonly Problem[], view: ClusterView): Finding[] {
   const causeOf = causeFinder(problems, view);
-  const groups = Map.groupBy(problems, (problem) => fixOf(causeOf(problem) ?? problem));
+  const groups = Map.groupBy(problems, (problem) => fixKeyOf(causeOf(problem) ?? problem));
   const findings = [...groups.values()].flatMap((group): Finding[] => {
     const cause = group.find((problem) => causeOf(problem) === undefined);
     if (cause === undefined) return group.map((problem) => ({ ...problem, related: [] }));
@@ -62,7 +62,7 @@ export function findingsOf(problems: readonly Problem[], view: ClusterView): Fin
 }
 
 /** A key that is equal for problems that the same action fixes. */
-function fixOf({ reason, message, nextStep, command }: Problem): string {
+function fixKeyOf({ reason, message, nextStep, command }: Problem): string {
   if (INDEPENDENT.has(reason) || nextStep === "") return JSON.stringify([reason, message, command]);
   // Without a command, only the reason tells two pieces of advice apart.
   return JSON.stringify([nextStep, command ?? reason]);

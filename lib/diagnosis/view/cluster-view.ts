@@ -27,7 +27,7 @@ import {
 } from "../../status/parse-statuses.ts";
 import { ClusterInfo, type ClusterParts, localSharersOf } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
-import { isDown, isVouchedFor, keepsVips, mayBeProxied } from "../cluster/restarts.ts";
+import { isDown, isAnnouncedPerController, keepsVips, mayBeProxied } from "../cluster/restarts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { sentRoutes } from "../reachability/bgp.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
@@ -159,7 +159,7 @@ function leaderStatusesOf(
     if (keepsVips(node, nodes, missedBy)) return true;
     if (!mayBeProxied(node, nodes)) return false;
     const object = servicesByKey.get(service);
-    return object === undefined || isVouchedFor(object, pods);
+    return object === undefined || isAnnouncedPerController(object, pods);
   };
   const statuses = l2Statuses.map(leaderStatus).filter(counts);
   const byService = Map.groupBy(statuses, ({ service }) => service);

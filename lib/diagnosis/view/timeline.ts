@@ -38,7 +38,7 @@ export function historyOf(
 ): TimelineEntry[] {
   const history = moves.filter(({ at }) => createdAt === undefined || at >= createdAt);
   // Speakers remember no initial election, and forget their moves when they restart.
-  if (leader?.since !== undefined && entryFor(leader, history) === undefined) {
+  if (leader?.since !== undefined && takeoverEntryOf(leader, history) === undefined) {
     const { service, node, since, reason = "" } = leader;
     history.push(entryOf(service, node, { at: since, reason }));
   }
@@ -46,7 +46,7 @@ export function historyOf(
 }
 
 /** The entry in which the current leader took the Service. */
-export function entryFor(
+export function takeoverEntryOf(
   { node, since }: LeaderStatus,
   history: readonly TimelineEntry[],
 ): TimelineEntry | undefined {

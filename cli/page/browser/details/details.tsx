@@ -6,7 +6,7 @@ import type { ServiceDetails } from "../../model/service-details.ts";
 import { subjectName } from "../../model/summary.ts";
 import { Icon } from "../icons.tsx";
 import { ProblemNote } from "../problems.tsx";
-import { Select, type Selection } from "../selection.ts";
+import { SelectContext, type Selection } from "../selection.ts";
 import { NodePanel, RouterPanel } from "./node-panel.tsx";
 import { ServicePanel } from "./service-panel.tsx";
 
@@ -19,7 +19,7 @@ interface DetailsProps {
 
 export function Details(props: DetailsProps): JSX.Element {
   const { kind, name } = props.selection;
-  const select = useContext(Select);
+  const select = useContext(SelectContext);
   const panel = useRef<HTMLElement>(null);
   useFocusWhileOpen(panel, `${kind} ${name}`);
   useEffect(() => {

@@ -7,7 +7,7 @@ import type { MapNode, PageReport } from "../../model/page-report.ts";
 import { PROTOCOL_NAMES, vipsByNode } from "../../model/placement.ts";
 import type { Router } from "../../model/routers.ts";
 import { nodeStateOf } from "../../model/summary.ts";
-import { Facts, Link, Time, useFirst } from "../layout.tsx";
+import { DescriptionList, Link, Time, useShowMore } from "../layout.tsx";
 import { SessionCount } from "../map/upstreams.tsx";
 import { Command } from "../problems.tsx";
 import type { Selection } from "../selection.ts";
@@ -23,7 +23,7 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
   const { name, address, ready, speaker, obstacle, downSince } = node;
   const { tone, label } = nodeStateOf(node);
   const vips = vipsByNode(report.services).get(name) ?? [];
-  const [shown, more] = useFirst(vips, 12);
+  const [shown, more] = useShowMore(vips, 12);
   const sessions = report.routers.flatMap((router) =>
     router.sessions
       .filter((session) => session.node === name)
@@ -31,8 +31,8 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
   );
   return (
     <>
-      <Facts
-        of={{
+      <DescriptionList
+        values={{
           State: <span class={`state ${tone}`}>{label}</span>,
           Since: downSince !== undefined && <Time at={downSince} />,
           Address: address !== undefined && <code>{address}</code>,
@@ -71,11 +71,11 @@ export function RouterPanel({ router }: { readonly router: Router }): JSX.Elemen
   const brokenFirst = router.sessions.toSorted(
     (a, b) => Number(a.state === "Established") - Number(b.state === "Established"),
   );
-  const [shown, more] = useFirst(brokenFirst, 10);
+  const [shown, more] = useShowMore(brokenFirst, 10);
   return (
     <>
-      <Facts
-        of={{
+      <DescriptionList
+        values={{
           State: <SessionCount router={router} />,
           BGPPeer: router.peers.join(", "),
           ASN: router.asn,

@@ -6,7 +6,7 @@ import type { MapService, PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import { anchorOf, uplinksOf } from "../../model/wiring.ts";
 import { Icon, type IconName } from "../icons.tsx";
-import { Facts, Link, Time, useFirst } from "../layout.tsx";
+import { DescriptionList, Link, Time, useShowMore } from "../layout.tsx";
 import { Command } from "../problems.tsx";
 import { ServiceState } from "../services.tsx";
 
@@ -21,12 +21,12 @@ export function ServicePanel(props: PanelProps): JSX.Element {
   const [namespace = "", name = ""] = service.name.split("/");
   // Leave out the summary if a problem above the panel says the same.
   const isExplained = details.problems.some(({ message }) => message === details.summary);
-  const [events, more] = useFirst(details.history.toReversed(), 3);
+  const [events, more] = useShowMore(details.history.toReversed(), 3);
   return (
     <>
       {isExplained || <p>{details.summary}</p>}
-      <Facts
-        of={{
+      <DescriptionList
+        values={{
           State: <ServiceState service={service} />,
           VIP: service.addresses.length > 0 && <code>{service.addresses.join(" ")}</code>,
           Ports: details.ports.join(", "),
@@ -35,7 +35,7 @@ export function ServicePanel(props: PanelProps): JSX.Element {
       />
       <h3>Path</h3>
       <ol class="path">
-        <Sources {...props} />
+        <SourceHops {...props} />
         <Nodes {...props} />
         <Pods {...props} />
       </ol>
@@ -71,7 +71,7 @@ function Hop({ icon, tone, title, children }: HopProps): JSX.Element {
   );
 }
 
-function Sources({ details, report }: PanelProps): JSX.Element {
+function SourceHops({ details, report }: PanelProps): JSX.Element {
   const onPath = uplinksOf(report, details).filter(({ isOnPath }) => isOnPath);
   const bySource = Map.groupBy(onPath, ({ from }) => from);
   const routes = report.routers.flatMap((router) => {
@@ -105,7 +105,7 @@ function Sources({ details, report }: PanelProps): JSX.Element {
 
 function Nodes({ service, details: { layer2, backup } }: PanelProps): JSX.Element {
   const routed = service.bgpNodes;
-  const [shown, more] = useFirst(routed, 6);
+  const [shown, more] = useShowMore(routed, 6);
   if (layer2 === undefined && routed.length === 0) {
     return <Hop icon="node" tone="error" title="No node announces it" />;
   }
@@ -143,7 +143,7 @@ function Nodes({ service, details: { layer2, backup } }: PanelProps): JSX.Elemen
 
 function Pods({ details: { pods, isLocal } }: PanelProps): JSX.Element {
   const ready = pods.filter(({ isReady }) => isReady).length;
-  const [shown, more] = useFirst(pods, 6);
+  const [shown, more] = useShowMore(pods, 6);
   if (pods.length === 0) return <Hop icon="pod" tone="error" title="No pods" />;
   return (
     <Hop

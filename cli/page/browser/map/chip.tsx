@@ -5,7 +5,7 @@ import { shortName } from "../../model/incidents.ts";
 import { PROTOCOL_NAMES, type Vip } from "../../model/placement.ts";
 import { toneOfService } from "../../model/summary.ts";
 import { Icon } from "../icons.tsx";
-import { Select } from "../selection.ts";
+import { SelectContext } from "../selection.ts";
 
 interface ChipProps {
   /** A Service that waits for its address has a chip too. */
@@ -16,7 +16,7 @@ interface ChipProps {
 }
 
 export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element {
-  const select = useContext(Select);
+  const select = useContext(SelectContext);
   const { address, service, protocol } = vip;
   const { name, severity, health } = service;
   const tone = toneOfService(service);

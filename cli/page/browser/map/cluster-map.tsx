@@ -5,14 +5,14 @@ import type { MapService, PageReport } from "../../model/page-report.ts";
 import { nodesOf, vipsByNode } from "../../model/placement.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import {
-  ALL_NODES,
+  ALL_NODES_ANCHOR,
   anchorOf,
-  bundled,
+  bundleUplinks,
   podWiresOf,
   uplinksOf,
   uplinksThrough,
 } from "../../model/wiring.ts";
-import { Card, useFirst } from "../layout.tsx";
+import { Card, useShowMore } from "../layout.tsx";
 import type { Selection } from "../selection.ts";
 import { Chip } from "./chip.tsx";
 import { moveFocus } from "./keyboard.ts";
@@ -47,19 +47,19 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
   const entries = selected === undefined ? [] : nodesOf(selected);
   const uplinks =
     selection?.kind === "Router" ? uplinksThrough(report, selection.name) : uplinksOf(report, path);
-  const lit = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ to }) => to));
-  const emphasis = `${path === undefined ? "" : "has-path"} ${lit.size > 0 ? "is-faded" : ""}`;
+  const highlighted = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ to }) => to));
+  const emphasis = `${path === undefined ? "" : "has-path"} ${highlighted.size > 0 ? "is-faded" : ""}`;
   const podWires = path === undefined || !isOneRow ? [] : podWiresOf(path, entries);
   const layout = `${isOneRow ? "row" : "grid"} ${isDense ? "dense" : ""}`;
   return (
     <Card title="Map" note={<Legend />} class="map-card">
       <div ref={map} class={`map ${emphasis}`}>
-        <Wires wires={isOneRow ? [...uplinks, ...podWires] : bundled(uplinks)} />
+        <Wires wires={isOneRow ? [...uplinks, ...podWires] : bundleUplinks(uplinks)} />
         <Upstreams report={report} uplinks={uplinks} selection={selection} />
         {nodes.length === 0 && <p class="empty">No node matches.</p>}
         <ul
           class={`nodes ${layout}`}
-          data-anchor={ALL_NODES}
+          data-anchor={ALL_NODES_ANCHOR}
           aria-label="Nodes"
           onKeyDown={moveFocus}
         >
@@ -71,7 +71,7 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
               isDense={isDense}
               isTabStop={!isDense || index === 0}
               isSelected={selection?.kind === "Node" && selection.name === node.name}
-              isOnPath={lit.has(anchorOf("node", node.name))}
+              isOnPath={highlighted.has(anchorOf("node", node.name))}
               hasPlug={report.isPlayground}
               path={path}
             />
@@ -112,7 +112,7 @@ interface UnannouncedProps {
 
 /** The Services that no node announces. */
 function Unannounced({ services, selected }: UnannouncedProps): JSX.Element | null {
-  const [shown, more] = useFirst(
+  const [shown, more] = useShowMore(
     services.filter((service) => nodesOf(service).length === 0),
     8,
   );

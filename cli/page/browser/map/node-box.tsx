@@ -10,7 +10,7 @@ import { anchorOf } from "../../model/wiring.ts";
 import { Icon } from "../icons.tsx";
 import { formatCount, Link, Time } from "../layout.tsx";
 import { Plug } from "../playground.tsx";
-import { Select } from "../selection.ts";
+import { SelectContext } from "../selection.ts";
 import { Chip } from "./chip.tsx";
 
 /** Most VIPs that a node shows as chips, and as dots. */
@@ -32,7 +32,7 @@ interface NodeBoxProps {
 export function NodeBox(props: NodeBoxProps): JSX.Element {
   const { node, vips, isDense, isTabStop, isSelected, isOnPath, hasPlug, path } = props;
   const { name, address, isDown } = node;
-  const select = useContext(Select);
+  const select = useContext(SelectContext);
   const { tone, label } = nodeStateOf(node);
   const pods = path?.pods.filter((pod) => pod.node === name) ?? [];
 
@@ -86,12 +86,12 @@ function Chips({ node, vips, path }: NodeBoxProps): JSX.Element {
           {formatCount(vips.length - shown.length)} more
         </Link>
       )}
-      {vips.length === 0 && <Vacancy node={node} />}
+      {vips.length === 0 && <NoVipsNote node={node} />}
     </div>
   );
 }
 
-function Vacancy({ node: { downSince } }: { readonly node: MapNode }): JSX.Element {
+function NoVipsNote({ node: { downSince } }: { readonly node: MapNode }): JSX.Element {
   return (
     <p class="vacancy">
       {downSince === undefined ? (

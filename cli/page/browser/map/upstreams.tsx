@@ -5,9 +5,9 @@ import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../../model/page-report.ts";
 import type { Router } from "../../model/routers.ts";
 import type { Tone } from "../../model/summary.ts";
-import { anchorOf, NETWORK, usesLayer2, type Wire } from "../../model/wiring.ts";
+import { anchorOf, NETWORK_ANCHOR, usesLayer2, type Wire } from "../../model/wiring.ts";
 import { Icon } from "../icons.tsx";
-import { Select, type Selection } from "../selection.ts";
+import { SelectContext, type Selection } from "../selection.ts";
 
 const MAX_LARGE_ROUTERS = 3;
 
@@ -25,8 +25,8 @@ export function Upstreams({ report, uplinks, selection }: UpstreamsProps): JSX.E
     <div class={`upstreams ${report.routers.length > MAX_LARGE_ROUTERS ? "many" : ""}`}>
       {usesLayer2(report) && (
         <div
-          class={`upstream layer2 ${onPath.has(NETWORK) ? "on-path" : ""}`}
-          data-anchor={NETWORK}
+          class={`upstream layer2 ${onPath.has(NETWORK_ANCHOR) ? "on-path" : ""}`}
+          data-anchor={NETWORK_ANCHOR}
         >
           <Icon name="network" />
           <strong>Local network</strong>
@@ -53,7 +53,7 @@ interface RouterBoxProps {
 }
 
 function RouterBox({ router, isOnPath, isSelected }: RouterBoxProps): JSX.Element {
-  const select = useContext(Select);
+  const select = useContext(SelectContext);
   const { name, peers } = router;
   return (
     <button

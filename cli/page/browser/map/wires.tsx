@@ -1,7 +1,7 @@
 /** Draws the wires between the elements of the map that have a `data-anchor`. */
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { ALL_NODES, type Wire } from "../../model/wiring.ts";
+import { ALL_NODES_ANCHOR, type Wire } from "../../model/wiring.ts";
 
 /** Distance between two wires that end at the same node (pixels). */
 const PORT_SPACING = 16;
@@ -57,11 +57,11 @@ function curvesIn(map: HTMLElement, wires: readonly Wire[]): Curve[] {
     const from = boxes.get(wire.from);
     const to = boxes.get(wire.to);
     if (from === undefined || to === undefined) return [];
-    const neighbors = byEnd.get(wire.to) ?? [];
-    const port = neighbors.indexOf(wire) - (neighbors.length - 1) / 2;
-    const spacing = Math.min(PORT_SPACING, to.width / (neighbors.length + 1));
+    const sameEnd = byEnd.get(wire.to) ?? [];
+    const port = sameEnd.indexOf(wire) - (sameEnd.length - 1) / 2;
+    const spacing = Math.min(PORT_SPACING, to.width / (sameEnd.length + 1));
     const startX = centerOf(from);
-    const endX = wire.to === ALL_NODES ? startX : centerOf(to) + port * spacing;
+    const endX = wire.to === ALL_NODES_ANCHOR ? startX : centerOf(to) + port * spacing;
     const start = { x: startX - origin.left, y: from.bottom - origin.top };
     return [{ ...wire, start, end: { x: endX - origin.left, y: to.top - origin.top } }];
   });

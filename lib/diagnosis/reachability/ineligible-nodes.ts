@@ -11,7 +11,11 @@ import {
 import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
 
-export type Obstacle = "networkUnavailable" | "excluded" | "notSelected" | "noLocalEndpoint";
+export type IneligibleReason =
+  | "networkUnavailable"
+  | "excluded"
+  | "notSelected"
+  | "noLocalEndpoint";
 
 type Advertisements = readonly { readonly nodeSelectors: readonly LabelSelector[] }[];
 
@@ -25,10 +29,10 @@ export interface NodeCriteria {
 }
 
 /** Undefined if the node may announce the Service. */
-export function obstacleOf(
+export function ineligibleReasonOf(
   node: NodeInfo,
   { service, serving, advertisements, settings }: NodeCriteria,
-): Obstacle | undefined {
+): IneligibleReason | undefined {
   if (node.networkUnavailable) return "networkUnavailable";
   const usable = [
     ...(isUsableForLayer2(node, settings) ? advertisements.layer2 : []),
@@ -42,8 +46,11 @@ export function obstacleOf(
 }
 
 /** `describe` returns part of a sentence about the nodes. */
-export const OBSTACLES: Readonly<
-  Record<Obstacle, { describe(nodes: string, isOne: boolean): string; readonly fix: string }>
+export const INELIGIBLE_TEXTS: Readonly<
+  Record<
+    IneligibleReason,
+    { describe(nodes: string, isOne: boolean): string; readonly fix: string }
+  >
 > = {
   networkUnavailable: {
     describe: (nodes, isOne) =>
@@ -70,13 +77,16 @@ export const OBSTACLES: Readonly<
 };
 
 /** One part of a sentence for each obstacle, such as "node1 has the label ...". Empty for none. */
-export function describeObstacles(nodes: readonly NodeInfo[], criteria: NodeCriteria): string {
-  const groups = Map.groupBy(nodes, (node) => obstacleOf(node, criteria));
+export function describeIneligibility(nodes: readonly NodeInfo[], criteria: NodeCriteria): string {
+  const groups = Map.groupBy(nodes, (node) => ineligibleReasonOf(node, criteria));
   return [...groups]
-    .flatMap(([obstacle, some]) =>
-      obstacle === undefined
+    .flatMap(([reason, some]) =>
+      reason === undefined
         ? []
-        : OBSTACLES[obstacle].describe(listOf(some.map(({ name }) => name)), some.length === 1),
+        : INELIGIBLE_TEXTS[reason].describe(
+            listOf(some.map(({ name }) => name)),
+            some.length === 1,
+          ),
     )
     .join("; ");
 }

@@ -12,7 +12,7 @@ import type { ClusterInfo } from "../cluster/cluster-info.ts";
 type Group = Pick<AddressRow, "group" | "candidates">;
 
 /** The candidates that can take an address now, because their speakers are ready. */
-export function ableCandidates(
+export function readyCandidates(
   { candidates }: Pick<AddressRow, "candidates">,
   { parts: { speakers } }: ClusterInfo,
 ): readonly Candidate[] {
@@ -25,12 +25,12 @@ export function ableCandidates(
  * @param except a node that doesn't take part, such as a leader that has failed
  */
 export function electedNode(row: Group, cluster: ClusterInfo, except?: string): string | undefined {
-  const able = ableCandidates(row, cluster).filter(({ node }) => node !== except);
+  const able = readyCandidates(row, cluster).filter(({ node }) => node !== except);
   return firstOf({ ...row, candidates: able }, cluster, undefined);
 }
 
 /** The node that leads the group after any handover, if `leader` leads it now. */
-export function lastingLeader(
+export function leaderAfterPreemption(
   row: Group,
   cluster: ClusterInfo,
   leader: string,

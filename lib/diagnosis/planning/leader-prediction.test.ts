@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { rank } from "../../placement/rank.ts";
 import { node, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { viewOf } from "../view/cluster-view.ts";
-import { electedNode } from "./succession.ts";
+import { electedNode } from "./leader-prediction.ts";
 
 const NAMES = ["node1", "node2", "node3"];
 const ROW = { group: "10.0.0.1", candidates: NAMES.map((name) => ({ node: name, score: 0 })) };
