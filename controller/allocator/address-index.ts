@@ -8,7 +8,7 @@ export class AddressIndex {
 
   /** Replaces the addresses of a user, and returns the former ones. */
   replace(user: string, addresses: readonly IpAddress[]): readonly IpAddress[] {
-    const former = this.of(user);
+    const former = this.addressesOf(user);
     for (const text of former.map(formatIpAddress)) {
       const users = this.#byAddress.get(text);
       users?.delete(user);
@@ -22,7 +22,7 @@ export class AddressIndex {
     return former;
   }
 
-  of(user: string): readonly IpAddress[] {
+  addressesOf(user: string): readonly IpAddress[] {
     return this.#byUser.get(user) ?? [];
   }
 

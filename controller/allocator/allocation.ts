@@ -1,23 +1,23 @@
 /** Requests to the allocator, and their results. */
 import type { Pool } from "../../lib/config/config.ts";
 import { type IpAddress, type IpFamily, sameAddresses } from "../../lib/net/ip-address.ts";
-import { sameTerms, type SharingTerms } from "./sharing.ts";
+import { sameSharing, type SharingConfig } from "./sharing.ts";
 
 /** The constraints on the addresses of a Service. */
-export interface KeepRequest {
+export interface AddressConstraints {
   /** `namespace/name` of the Service. */
   readonly service: string;
   /** One family, or both, the primary one first. */
   readonly families: readonly IpFamily[];
   /** For two families: whether one address is acceptable (PreferDualStack). */
-  readonly oneIsEnough: boolean;
+  readonly preferDualStack: boolean;
   /** Absent if the Service has no sharing key. */
-  readonly sharing?: SharingTerms;
+  readonly sharing?: SharingConfig;
   /** Whether the pool's serviceAllocation includes this Service. */
   readonly admits: (pool: Pool) => boolean;
 }
 
-export interface AllocationRequest extends KeepRequest {
+export interface AllocationRequest extends AddressConstraints {
   /** The requested addresses: none, or one for each family. */
   readonly addresses: readonly IpAddress[];
   /** The requested pool. */
@@ -25,7 +25,7 @@ export interface AllocationRequest extends KeepRequest {
 }
 
 /** A request that can't be read has no `addresses`. Its Service only keeps what it has. */
-export type KnownRequest = KeepRequest & Partial<AllocationRequest>;
+export type KnownRequest = AddressConstraints & Partial<AllocationRequest>;
 
 /** Why a request was refused. Each is a reason of the condition `metallb.io/AddressAssigned`. */
 export type RefusalReason =
@@ -48,23 +48,23 @@ export interface Refusal {
 }
 
 /** What a Service holds. */
-export interface Holding {
+export interface Allocation {
   /** One or two addresses, in the order of the Service's status. */
   readonly addresses: readonly IpAddress[];
   readonly pool: string;
   /** The terms on which the Service shares its addresses. Undefined: it doesn't share them. */
-  readonly sharing: SharingTerms | undefined;
+  readonly sharing: SharingConfig | undefined;
 }
 
 /** What a Service holds from now on. */
-export interface Change {
+export interface AllocationChange {
   readonly service: string;
-  readonly holding?: Holding | undefined;
+  readonly allocation?: Allocation | undefined;
   /** The other Service of a swap. */
-  readonly partner?: Change;
+  readonly partner?: AllocationChange;
 }
 
-export interface Decision extends Change {
+export interface Decision extends AllocationChange {
   /** Why the Service doesn't get what it requests. */
   readonly refusal?: Refusal;
   /** Only the grace period lets the Service keep its addresses. "losing": one goes at its end. */
@@ -73,11 +73,11 @@ export interface Decision extends Change {
    * The status has an address that may not be shared with another namespace. Such a Service can
    * receive the other namespace's traffic, so nothing that its owner does may delay the removal.
    */
-  readonly isIntruder?: boolean;
+  readonly hasCrossNamespaceConflict?: boolean;
 }
 
 /** The addresses that a Service or a Node has to do with, besides those that it holds. */
-export interface Uses {
+export interface ObservedAddresses {
   /** Automatic assignment takes them late, so that others don't get them by chance. */
   readonly requested?: readonly IpAddress[];
   /** In use although Herald didn't assign them. Automatic assignment takes them last. */
@@ -87,13 +87,15 @@ export interface Uses {
 }
 
 /** Whether both have the same addresses and ports, whatever the pool is called. */
-export function isSameUse(a: Holding | undefined, b: Holding | undefined): boolean {
-  return sameAddresses(a?.addresses ?? [], b?.addresses ?? []) && sameTerms(a?.sharing, b?.sharing);
+export function isSameUse(a: Allocation | undefined, b: Allocation | undefined): boolean {
+  return (
+    sameAddresses(a?.addresses ?? [], b?.addresses ?? []) && sameSharing(a?.sharing, b?.sharing)
+  );
 }
 
 /** What is known about the addresses in a Service's status. */
 export interface AdoptOptions {
-  readonly sharing?: SharingTerms | undefined;
+  readonly sharing?: SharingConfig | undefined;
   /** The pool that Herald assigned the addresses from, if it did. */
   readonly pool?: string | undefined;
   /** The Service may be in its grace period, so it keeps an address despite a sharing conflict. */
@@ -101,8 +103,11 @@ export interface AdoptOptions {
 }
 
 /** Whether the pool's spec has the IP families that the request needs. */
-export function hasFamilies(pool: Pool, { families, oneIsEnough }: KeepRequest): boolean {
+export function hasFamilies(
+  pool: Pool,
+  { families, preferDualStack }: AddressConstraints,
+): boolean {
   const ranges = pool.declared ?? pool.ranges;
   const has = (family: IpFamily): boolean => ranges.some((range) => range.family === family);
-  return oneIsEnough ? families.some(has) : families.every(has);
+  return preferDualStack ? families.some(has) : families.every(has);
 }

@@ -40,7 +40,7 @@ function request(
   return {
     service,
     families: ["IPv4"],
-    oneIsEnough: false,
+    preferDualStack: false,
     admits: () => true,
     ...others,
     addresses: addresses.map(parseIpAddress),
@@ -127,7 +127,9 @@ describe("automatic assignment", () => {
     const both: IpFamily[] = ["IPv6", "IPv4"];
     expect(outcome(allocator, request("x", { families: both }))).toBe("10.0.0.2,fd00::2");
     expect(outcome(allocator, request("y", { families: both }))).toBe("NoFreeAddress");
-    expect(outcome(allocator, request("y", { families: both, oneIsEnough: true }))).toBe("fd00::3");
+    expect(outcome(allocator, request("y", { families: both, preferDualStack: true }))).toBe(
+      "fd00::3",
+    );
   });
 });
 
@@ -136,7 +138,7 @@ describe("requests", () => {
 
   test("refuses with the reason", () => {
     const allocator = withPools(...pools);
-    allocate(allocator, request("holder", { addresses: ["10.0.0.5"] }));
+    allocate(allocator, request("owner", { addresses: ["10.0.0.5"] }));
     const ask = (rest: Parameters<typeof request>[1]): string =>
       outcome(allocator, request("asker", rest));
     expect(ask({ addresses: ["10.0.0.5"] })).toBe("AddressInUse");
@@ -146,7 +148,7 @@ describe("requests", () => {
     expect(ask({ pool: "nowhere" })).toBe("UnknownPool");
     expect(ask({ pool: "p", families: ["IPv6"] })).toBe("PoolHasNoSuchFamily");
     expect(outcome(new Allocator(), request("asker"))).toBe("NoPools");
-    expect(allocator.holdings.get("asker")).toBeUndefined();
+    expect(allocator.allocations.get("asker")).toBeUndefined();
   });
 
   test("keeps the address while a new request is refused, and replaces it when granted", () => {
@@ -154,9 +156,9 @@ describe("requests", () => {
     allocate(allocator, request("a"));
     allocate(allocator, request("b"));
     expect(outcome(allocator, request("a", { addresses: ["10.0.0.2"] }))).toBe("AddressInUse");
-    expect(allocator.holdings.get("a")?.addresses.map(formatIpAddress)).toEqual(["10.0.0.1"]);
+    expect(allocator.allocations.get("a")?.addresses.map(formatIpAddress)).toEqual(["10.0.0.1"]);
     expect(outcome(allocator, request("a", { pool: "q" }))).toBe("10.1.0.1");
-    expect(allocator.occupantsOf(parseIpAddress("10.0.0.1")).names()).toEqual([]);
+    expect(allocator.servicesOn(parseIpAddress("10.0.0.1")).names()).toEqual([]);
   });
 
   test("reserves a replaced address for its holder until it is settled", () => {
@@ -179,7 +181,7 @@ describe("new pools", () => {
     const allocator = withPools(pool("old", ["10.0.0.1-10.0.0.4"]));
     for (const name of ["a", "b", "c"]) allocate(allocator, request(name));
     allocator.setPools(poolMap([pool("new", ["10.0.0.1-10.0.0.2"])]));
-    expect([...allocator.holdings.keys()]).toEqual(["a", "b", "c"]);
+    expect([...allocator.allocations.keys()]).toEqual(["a", "b", "c"]);
     const decisions = ["b", "c"].map((name) =>
       allocator.decide(request(name), { isInGracePeriod: true }),
     );
@@ -188,10 +190,12 @@ describe("new pools", () => {
       "AddressNotInPool",
     ]);
     for (const name of ["a", "b", "c"]) keep(allocator, request(name));
-    expect([...allocator.holdings].map(([name, holding]) => [name, holding.pool])).toEqual([
-      ["a", "new"],
-      ["b", "new"],
-    ]);
+    expect([...allocator.allocations].map(([name, allocation]) => [name, allocation.pool])).toEqual(
+      [
+        ["a", "new"],
+        ["b", "new"],
+      ],
+    );
     expect(allocator.pools.count("new", "IPv4").inUse).toBe(2n);
   });
 });
@@ -237,10 +241,10 @@ describe("wide ranges", () => {
       expect(allocator.pools.count("p", "IPv6").inUse).toBe(BigInt(values.length));
       for (const value of values) {
         const address = { family: "IPv6" as const, value };
-        expect(allocator.holdings.get(formatIpAddress(address))?.addresses).toEqual([address]);
-        expect(allocator.occupantsOf(address).names()).toEqual([formatIpAddress(address)]);
+        expect(allocator.allocations.get(formatIpAddress(address))?.addresses).toEqual([address]);
+        expect(allocator.servicesOn(address).names()).toEqual([formatIpAddress(address)]);
         expect(allocator.release(formatIpAddress(address))).toEqual([address]);
-        expect(allocator.occupantsOf(address).names()).toEqual([]);
+        expect(allocator.servicesOn(address).names()).toEqual([]);
       }
       expect(allocator.pools.count("p", "IPv6").inUse).toBe(0n);
     });
@@ -263,7 +267,7 @@ describe("wide ranges", () => {
       }
       for (const value of free) allocator.release(`${value}`);
       for (const value of values) {
-        expect(allocator.occupantsOf({ family: "IPv6", value }).names()).toEqual([`far ${value}`]);
+        expect(allocator.servicesOn({ family: "IPv6", value }).names()).toEqual([`far ${value}`]);
       }
       expect(outcome(allocator, request("again", { families: ["IPv6"] }))).toBe(
         formatIpAddress({ family: "IPv6", value: free[0] ?? 0n }),
@@ -274,7 +278,7 @@ describe("wide ranges", () => {
 
 /** The same rules in the simplest form: it tries every address. */
 class Model {
-  held = new Map<string, string>();
+  allocated = new Map<string, string>();
   pools: { name: string; addresses: string[] }[];
 
   constructor(pools: { name: string; addresses: string[] }[]) {
@@ -282,7 +286,7 @@ class Model {
   }
 
   allocate(service: string, requested: { address?: string; pool?: string }): string {
-    const taken = new Map([...this.held].map(([holder, address]) => [address, holder]));
+    const taken = new Map([...this.allocated].map(([owner, address]) => [address, owner]));
     let found: string | undefined;
     if (requested.address !== undefined) {
       const owner = this.pools.find((each) => each.addresses.includes(requested.address ?? ""));
@@ -297,28 +301,28 @@ class Model {
         (each) => requested.pool === undefined || each.name === requested.pool,
       );
       if (candidates.length === 0) return requested.pool === undefined ? "NoPools" : "UnknownPool";
-      const mine = this.held.get(service);
+      const mine = this.allocated.get(service);
       found = candidates.flatMap((each) => each.addresses).find((address) => address === mine);
       for (const each of candidates) {
         found ??= each.addresses.find((address) => !taken.has(address));
       }
       if (found === undefined) return "NoFreeAddress";
     }
-    this.held.set(service, found);
+    this.allocated.set(service, found);
     return found;
   }
 
   adopt(service: string, address: string): void {
-    if (this.held.has(service) || [...this.held.values()].includes(address)) return;
+    if (this.allocated.has(service) || [...this.allocated.values()].includes(address)) return;
     if (this.pools.some((each) => each.addresses.includes(address))) {
-      this.held.set(service, address);
+      this.allocated.set(service, address);
     }
   }
 
   setPools(pools: { name: string; addresses: string[] }[]): void {
     this.pools = pools;
-    for (const [service, address] of this.held) {
-      if (!pools.some((each) => each.addresses.includes(address))) this.held.delete(service);
+    for (const [service, address] of this.allocated) {
+      if (!pools.some((each) => each.addresses.includes(address))) this.allocated.delete(service);
     }
   }
 }
@@ -461,10 +465,10 @@ describe("against a model that walks every address", () => {
               }
               case "release":
                 allocator.release(step.service);
-                model.held.delete(step.service);
+                model.allocated.delete(step.service);
                 break;
               case "adopt":
-                if (allocator.holdings.get(step.service) === undefined) {
+                if (allocator.allocations.get(step.service) === undefined) {
                   allocator.adopt(step.service, [parseIpAddress(step.address)]);
                 }
                 model.adopt(step.service, step.address);
@@ -472,11 +476,11 @@ describe("against a model that walks every address", () => {
               case "setPools": {
                 const next = poolsOf(step.layout, step.avoidBuggyIps);
                 allocator.setPools(next.real);
-                for (const service of allocator.holdings.keys()) {
+                for (const service of allocator.allocations.keys()) {
                   keep(allocator, {
                     service,
                     families: ["IPv4"],
-                    oneIsEnough: false,
+                    preferDualStack: false,
                     admits: () => true,
                   });
                   allocator.free(service);
@@ -485,7 +489,7 @@ describe("against a model that walks every address", () => {
                 break;
               }
             }
-            const held = [...allocator.holdings].map(
+            const allocated = [...allocator.allocations].map(
               ([
                 service,
                 {
@@ -493,10 +497,10 @@ describe("against a model that walks every address", () => {
                 },
               ]) => [service, formatIpAddress(first ?? parseIpAddress("::"))],
             );
-            expect(held.toSorted()).toEqual([...model.held].toSorted());
+            expect(allocated.toSorted()).toEqual([...model.allocated].toSorted());
             for (const each of model.pools) {
               const inUse = each.addresses.filter((address) =>
-                [...model.held.values()].includes(address),
+                [...model.allocated.values()].includes(address),
               ).length;
               expect(allocator.pools.count(each.name, "IPv4")).toEqual({
                 total: BigInt(each.addresses.length),

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import type { Pool } from "../../lib/config/config.ts";
 import { parseIpRange } from "../../lib/net/ip-address.ts";
-import type { AllocationRequest, Holding, Refusal } from "./allocation.ts";
+import type { AllocationRequest, Allocation, Refusal } from "./allocation.ts";
 import { allocate } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
-import { sharingTerms } from "./sharing.ts";
+import { sharingConfig } from "./sharing.ts";
 
-const DUAL = { families: ["IPv4", "IPv6"], oneIsEnough: false } as const;
-const IPV4 = { families: ["IPv4"], oneIsEnough: false } as const;
-const IPV6 = { families: ["IPv6"], oneIsEnough: false } as const;
+const DUAL = { families: ["IPv4", "IPv6"], preferDualStack: false } as const;
+const IPV4 = { families: ["IPv4"], preferDualStack: false } as const;
+const IPV6 = { families: ["IPv6"], preferDualStack: false } as const;
 
 function allocatorWith(...addresses: string[]): Allocator {
   const pool: Pool = {
@@ -25,21 +25,23 @@ function allocatorWith(...addresses: string[]): Allocator {
 function assign(
   allocator: Allocator,
   service: string,
-  rest: Pick<AllocationRequest, "families" | "oneIsEnough" | "pool"> & { readonly key?: string },
-): Holding | Refusal {
+  rest: Pick<AllocationRequest, "families" | "preferDualStack" | "pool"> & {
+    readonly key?: string;
+  },
+): Allocation | Refusal {
   const { key, ...families } = rest;
   return allocate(allocator, {
     service,
     addresses: [],
     admits: () => true,
     ...families,
-    ...(key === undefined ? {} : { sharing: sharingTerms(key, "", ["TCP/80"]) }),
+    ...(key === undefined ? {} : { sharing: sharingConfig(key, "", ["TCP/80"]) }),
   });
 }
 
 test("a Service on a free family isn't named as a conflict when the other family runs out", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
-  assign(allocator, "holder-of-ipv6", IPV6);
+  assign(allocator, "owner-of-ipv6", IPV6);
   assign(allocator, "namesake", { ...IPV4, key: "k" });
   expect(assign(allocator, "s", { ...DUAL, key: "k" })).toEqual({
     reason: "NoFreeAddress",
@@ -86,8 +88,8 @@ test("pools without the family are not exhausted: no address that becomes free w
     message:
       'Pool "p" doesn\'t have IPv6 addresses. Add a range to a pool, or request another pool.',
   });
-  assign(ofIpv4, "holder", IPV4);
-  expect(assign(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({
+  assign(ofIpv4, "owner", IPV4);
+  expect(assign(ofIpv4, "late", { ...DUAL, preferDualStack: true })).toMatchObject({
     reason: "NoFreeAddress",
   });
 });

@@ -5,7 +5,7 @@ import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
 import { allocate, keep } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
-import { sharingTerms } from "./sharing.ts";
+import { sharingConfig } from "./sharing.ts";
 
 type Fields = Partial<AllocationRequest>;
 
@@ -27,7 +27,7 @@ function withPool(...ranges: string[]): Allocator {
 }
 
 function request(service: string, fields: Fields = {}): AllocationRequest {
-  const usual = { families: ["IPv4"], oneIsEnough: false, addresses: [] } as const;
+  const usual = { families: ["IPv4"], preferDualStack: false, addresses: [] } as const;
   return { service, ...usual, admits: () => true, ...fields };
 }
 
@@ -40,7 +40,7 @@ function outcome(allocator: Allocator, service: string, fields?: Fields): string
 
 function onPorts(...ports: number[]): Fields {
   return {
-    sharing: sharingTerms(
+    sharing: sharingConfig(
       "k",
       "",
       ports.map((port) => `TCP/${port}`),
@@ -58,8 +58,8 @@ describe("on an address that a and b share", () => {
 
   test.each<[string, Fields, RegExp]>([
     ["the port, and only its user", onPorts(22), /TCP\/22 .* used by b\./],
-    ["the key", { addresses, sharing: sharingTerms("other", "", []) }, /a, b .* sharing key\./],
-    ["the traffic policy", { sharing: sharingTerms("k", "app", []) }, /a, b, .* other nodes/],
+    ["the key", { addresses, sharing: sharingConfig("other", "", []) }, /a, b .* sharing key\./],
+    ["the traffic policy", { sharing: sharingConfig("k", "app", []) }, /a, b, .* other nodes/],
     ["a missing family first", { ...onPorts(22), ...DUAL }, /^PoolHasNoSuchFamily/],
     ["the pool of a requested address", { ...onPorts(), ...DUAL, addresses }, /Pool "p"/],
   ])("a refusal names %s", (_, fields, expected) => {
@@ -89,14 +89,14 @@ describe("on an address that a and b share", () => {
     const allocator = shared();
     outcome(allocator, "a", {
       addresses,
-      sharing: sharingTerms("k", "", ["TCP/80", "TCP/443"], true),
+      sharing: sharingConfig("k", "", ["TCP/80", "TCP/443"], true),
     });
-    expect(outcome(allocator, "b", { sharing: sharingTerms("k", "app", []) })).toBe(IP);
+    expect(outcome(allocator, "b", { sharing: sharingConfig("k", "app", []) })).toBe(IP);
   });
 
   test("b loses for its new traffic policy, although a changes a port later", () => {
     const allocator = shared();
-    const local = request("b", { sharing: sharingTerms("k", "app", []) });
+    const local = request("b", { sharing: sharingConfig("k", "app", []) });
     keep(allocator, local, true);
     const first = request("a", onPorts(81));
     keep(allocator, first);
@@ -112,7 +112,7 @@ describe("on an address that a and b share", () => {
       "the last free one is for a Service whose pool is gone",
       (allocator) => {
         setPools(allocator, { p: ["10.0.0.1-10.0.0.2"] });
-        allocator.adopt("orphan", [parseIpAddress("10.9.0.1")], { pool: "gone" });
+        allocator.adopt("without-pool", [parseIpAddress("10.9.0.1")], { pool: "gone" });
       },
     ],
   ])("a third Service joins although a Node has the address, if %s", (_, step) => {

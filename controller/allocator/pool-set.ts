@@ -1,7 +1,7 @@
 /** The pools of one configuration, with a lookup from an address to its pool. */
 import type { Pool } from "../../lib/config/config.ts";
 import { includesAddress, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
-import type { Holding } from "./allocation.ts";
+import type { Allocation } from "./allocation.ts";
 import { PoolRange } from "./pool-range.ts";
 
 /** Largest count that a status field can carry (int64). */
@@ -39,12 +39,14 @@ export class PoolSet {
    * The pool that has all these addresses, or undefined. An invalid pool still counts as having the
    * addresses that a Service has `held` from it.
    */
-  poolOfAll(addresses: readonly IpAddress[], held?: Holding): Pool | undefined {
+  poolOfAll(addresses: readonly IpAddress[], allocation?: Allocation): Pool | undefined {
     const [first, ...others] = addresses.map((address) => this.rangeOf(address)?.pool);
     if (first !== undefined && others.every((pool) => pool === first)) return first;
-    const former = held && this.byName.get(held.pool);
-    if (held === undefined || former?.hasError !== true) return undefined;
-    return addresses.every((each) => includesAddress(held.addresses, each)) ? former : undefined;
+    const former = allocation && this.byName.get(allocation.pool);
+    if (allocation === undefined || former?.hasError !== true) return undefined;
+    return addresses.every((each) => includesAddress(allocation.addresses, each))
+      ? former
+      : undefined;
   }
 
   /** The pool's ranges of the family, in the order of its spec. */

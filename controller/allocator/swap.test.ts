@@ -4,7 +4,7 @@ import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
 import { allocate } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
-import { sharingTerms } from "./sharing.ts";
+import { sharingConfig } from "./sharing.ts";
 
 function setPool(allocator: Allocator, name: string, range: string): void {
   const pools = [{ metadata: { name }, spec: { addresses: [range, "fd00::/64"] } }];
@@ -14,8 +14,8 @@ function setPool(allocator: Allocator, name: string, range: string): void {
 function request(service: string, ...ips: string[]): AllocationRequest {
   const addresses = ips.map(parseIpAddress);
   const families = addresses.map(({ family }) => family);
-  const sharing = sharingTerms("key", "", service === "c" ? [] : ["TCP/80"], true);
-  return { service, addresses, families, sharing, oneIsEnough: false, admits: () => true };
+  const sharing = sharingConfig("key", "", service === "c" ? [] : ["TCP/80"], true);
+  return { service, addresses, families, sharing, preferDualStack: false, admits: () => true };
 }
 
 const OF_A = ["10.0.0.1", "fd00::1"];

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { type KubeObject, namespaces, nodes } from "../../lib/kube/objects.ts";
-import { LateClient, WatchfulClient } from "../scenarios/late-client-fake.ts";
+import { DelayingClient, DuplicateDetectingClient } from "../scenarios/delaying-client-fake.ts";
 import {
   ANNOTATION,
   DUAL_STACK,
@@ -31,8 +31,8 @@ describe("a controller that starts", () => {
     async (plural) => {
       const world = oneAddress("new");
       world.service("old", { ingress: [IP] });
-      const client = new LateClient(world.client);
-      client.hold("list", plural);
+      const client = new DelayingClient(world.client);
+      client.delay("list", plural);
       await world.lead({ client });
       await world.settle(5_000);
       expect(world.patches()).toBe(0);
@@ -65,8 +65,8 @@ describe("a controller that starts", () => {
     world.pool("p", ["10.0.0.1-10.0.0.2"]);
     const addresses = [{ type: "InternalIP", address: IP }];
     world.client.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
-    const client = new LateClient(world.client);
-    client.hold("list", "nodes");
+    const client = new DelayingClient(world.client);
+    client.delay("list", "nodes");
     await world.lead({ client });
     client.release();
     await world.settle();
@@ -84,10 +84,10 @@ describe("a controller that starts", () => {
   test("gives nobody an address that is still in the status of a ClusterIP Service", async () => {
     const world = oneAddress("new");
     world.service("old", { ingress: ["fd00::1", IP], spec: { type: "ClusterIP" } });
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     await world.lead({ client });
     await world.settle(5_000);
-    expect([world.ip("new"), client.doubled]).toEqual([IP, []]);
+    expect([world.ip("new"), client.duplicates]).toEqual([IP, []]);
   });
 
   test("continues the grace period of a sharing conflict", async () => {
@@ -219,7 +219,7 @@ test("constant edits of one Service don't hold up the request of another", async
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   await world.lead();
   world.change("a", ({ spec }) => Object.assign(spec, { loadBalancerIP: "10.0.0.9" }));
-  for (let turn = 0; turn < 5; turn++) {
+  for (let index = 0; index < 5; index++) {
     relabel(world, "b");
     await world.settle(300);
   }
@@ -247,7 +247,7 @@ describe("a released address", () => {
 
   test("is free although the answer to its removal got lost", async () => {
     const world = oneAddress("a");
-    const client = new LateClient(world.client);
+    const client = new DelayingClient(world.client);
     await world.lead({ client });
     await world.settle(5_000);
     client.answersToLose = 1;
@@ -294,7 +294,7 @@ test("a Service gets its address again after a restore of etcd has undone the wr
     ...object,
     metadata: { ...object.metadata, resourceVersion: "1000" },
   });
-  const client = new LateClient(world.client);
+  const client = new DelayingClient(world.client);
   client.patch = async (...args) => ahead(await world.client.patch(...args));
   client.watch = async function* (type, options) {
     for await (const event of world.client.watch(type, options)) {
@@ -311,9 +311,9 @@ test("a Service gets its address again after a restore of etcd has undone the wr
 
 test("the time of an assignment counts from the first change, in seconds", async () => {
   const world = oneAddress();
-  const client = new LateClient(world.client);
+  const client = new DelayingClient(world.client);
   await world.lead({ client });
-  client.hold("change");
+  client.delay("change");
   world.service("a");
   await world.settle(2_000);
   relabel(world, "a");
@@ -339,8 +339,8 @@ test("the log has each configuration, its errors, and each assignment once", asy
 
 test("less urgent work waits while many Services wait for their turn", async () => {
   const world = oneAddress(...Array.from({ length: 40 }, (_, index) => `s${index}`));
-  const client = new LateClient(world.client);
-  client.hold("change");
+  const client = new DelayingClient(world.client);
+  client.delay("change");
   const controller = await world.lead({ client });
   expect(controller.isBusy).toBe(true);
   client.release();
@@ -351,7 +351,7 @@ test("less urgent work waits while many Services wait for their turn", async () 
 test("a Service that is created again and again gets its address at once each time", async () => {
   const world = oneAddress();
   await world.lead();
-  for (let turn = 0; turn <= MAX_WRITES; turn++) {
+  for (let index = 0; index <= MAX_WRITES; index++) {
     world.service("a");
     await world.settle(100);
     expect(world.ip("a")).toBe(IP);
@@ -373,11 +373,11 @@ test("a running controller adopts no address that another program writes", async
 });
 
 test("of waiting Services of the same age, the first by name is next", async () => {
-  const world = oneAddress("holder");
+  const world = oneAddress("owner");
   await world.lead();
   for (const name of ["b", "a", "c"]) world.service(name, { created: 1 });
   await world.settle();
-  world.drop("holder");
+  world.drop("owner");
   await world.settle();
   expect(world.ip("a")).toBe(IP);
 });
@@ -460,11 +460,11 @@ describe("a new Service", () => {
 test("a Service that has its requested IP waits for its second one like any other", async () => {
   const world = oneAddress();
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
-  for (const name of ["holder", "older"]) world.service(name, { spec: IPV6_ONLY });
+  for (const name of ["owner", "older"]) world.service(name, { spec: IPV6_ONLY });
   await world.lead();
   world.service("dual", { spec: { ...DUAL_STACK, loadBalancerIP: IP } });
   await world.settle();
-  world.drop("holder");
+  world.drop("owner");
   await world.settle();
   expect([world.ip("older"), world.ip("dual")]).toEqual(["fd00::1", IP]);
 });
@@ -494,11 +494,11 @@ test.each<[string, (world: World) => unknown]>([
 });
 
 test("a pool counts an address that it had kept for a Service that is now deleted", async () => {
-  const world = oneAddress("holder", "waiting");
+  const world = oneAddress("owner", "waiting");
   await world.lead();
   world.pool("p", ["10.9.0.1/32"]);
   await world.settle(10_000);
-  world.drop("holder");
+  world.drop("owner");
   await world.settle(5_000);
   expect([world.ip("waiting"), world.poolStatus("p").assignedIPv4]).toEqual(["10.9.0.1", 1]);
 });
@@ -510,7 +510,7 @@ test.each([
 ])("a Service doesn't move for a request that it has just withdrawn: %j", async (request) => {
   const world = oneAddress();
   world.pool("q", ["10.1.0.1/32"]);
-  world.service("holder", { ingress: ["10.1.0.1"] });
+  world.service("owner", { ingress: ["10.1.0.1"] });
   world.service("a", { ...request, ingress: [IP] });
   await world.lead();
   await world.settle(5_000);
@@ -520,7 +520,7 @@ test.each([
     delete spec.loadBalancerIP;
   });
   await world.settle(500);
-  world.drop("holder");
+  world.drop("owner");
   await world.settle(5_000);
   expect(world.ip("a")).toBe(IP);
 });
@@ -529,13 +529,13 @@ test("a Service doesn't move to a pool that its new labels have just closed to i
   const world = oneAddress();
   const serviceSelectors = [{ matchExpressions: [{ key: "at", operator: "DoesNotExist" }] }];
   world.pool("q", ["10.1.0.1/32"], { serviceAllocation: { serviceSelectors } });
-  world.service("holder", { ingress: ["10.1.0.1"] });
+  world.service("owner", { ingress: ["10.1.0.1"] });
   world.service("a", { annotations: { "metallb.io/address-pool": "q" }, ingress: [IP] });
   await world.lead();
   await world.settle(5_000);
 
   relabel(world, "a");
-  world.drop("holder");
+  world.drop("owner");
   await world.settle(60_000);
   expect(world.ip("a")).toBe(IP);
 });

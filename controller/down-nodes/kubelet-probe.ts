@@ -22,11 +22,11 @@ const ACCEPT_MS = 3_000;
  * Time between two connections to a silent node, so that one lost packet doesn't count as silence
  * (milliseconds).
  */
-const ROUND_MS = 100;
+const ATTEMPT_MS = 100;
 /** Rounds that a suspect must miss, counted from the first round in which another node answers. */
-const SILENT_ROUNDS = 3;
+const SILENT_ATTEMPTS = 3;
 /** Longest wait for an answer of any node, in rounds. */
-const FIRST_ANSWER_ROUNDS = 10;
+const FIRST_ANSWER_ATTEMPTS = 10;
 /** Errors from the other host, or from a firewall on either side. The sender is unknown. */
 const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EACCES"]);
 
@@ -84,14 +84,14 @@ export async function silentNodes(
   const waiting = (): Node[] =>
     suspects.filter((node) => !answered.has(node) && targetsOf(node).length > 0);
   let missed = 0;
-  for (let round = 0; missed < SILENT_ROUNDS && waiting().length > 0; round++) {
-    if (answered.size === 0 && round === FIRST_ANSWER_ROUNDS) break;
+  for (let attempt = 0; missed < SILENT_ATTEMPTS && waiting().length > 0; attempt++) {
+    if (answered.size === 0 && attempt === FIRST_ANSWER_ATTEMPTS) break;
     for (const node of [...waiting(), ...(answered.size === 0 ? comparisonNodes : [])]) {
       for (const target of targetsOf(node)) {
         tcpProbe(target, abort.signal, () => answered.add(node));
       }
     }
-    await sleep(clock, ROUND_MS);
+    await sleep(clock, ATTEMPT_MS);
     if (answered.size > 0) missed += 1;
   }
   abort.abort();

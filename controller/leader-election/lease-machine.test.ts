@@ -10,7 +10,7 @@ import {
   type ObservedLease,
 } from "./lease-machine.ts";
 
-interface Weather {
+interface NetworkFaults {
   /** Probability that a request or its answer is lost. */
   readonly loss: number;
   readonly maxLatencyMs: number;
@@ -25,7 +25,7 @@ interface Candidate {
   alive: boolean;
 }
 
-interface Happening {
+interface ScheduledEvent {
   readonly at: number;
   readonly order: number;
   readonly run: () => void;
@@ -40,15 +40,20 @@ class Simulation {
   /** True time without any leader, summed. */
   leaderless = 0;
   requests = 0;
-  weather: Weather;
+  faults: NetworkFaults;
   readonly candidates: Candidate[] = [];
   readonly #random: Random;
-  #happenings: Happening[] = [];
+  #happenings: ScheduledEvent[] = [];
   #order = 0;
 
-  constructor(options: { seed: number; count: number; weather: Weather; timings?: LeaseTimings }) {
+  constructor(options: {
+    seed: number;
+    count: number;
+    faults: NetworkFaults;
+    timings?: LeaseTimings;
+  }) {
     this.#random = seededRandom(options.seed);
-    this.weather = options.weather;
+    this.faults = options.faults;
     for (let index = 0; index < options.count; index += 1) {
       const candidate: Candidate = {
         machine: new LeaseMachine({
@@ -56,7 +61,7 @@ class Simulation {
           timings: options.timings ?? timings,
           random: this.#random,
         }),
-        rate: 1 + (this.#random.next() * 2 - 1) * options.weather.drift,
+        rate: 1 + (this.#random.next() * 2 - 1) * options.faults.drift,
         offset: this.#random.next() * 1e6,
         alive: true,
       };
@@ -123,7 +128,7 @@ class Simulation {
 
   #perform(candidate: Candidate, output: LeaseOutput): void {
     if (output.kind !== "read" && output.kind !== "write") return;
-    const { loss, maxLatencyMs } = this.weather;
+    const { loss, maxLatencyMs } = this.faults;
     const { request } = output;
     this.requests += 1;
     if (this.#random.next() < loss) return;
@@ -157,7 +162,7 @@ class Simulation {
 
   /** The watches are worse than real ones: they lose and reorder events. */
   #notifyAll(lease: ObservedLease): void {
-    const { loss, maxLatencyMs } = this.weather;
+    const { loss, maxLatencyMs } = this.faults;
     for (const candidate of this.candidates.filter(() => this.#random.next() >= loss)) {
       const deliver = (): void => this.input(candidate, { kind: "changed", lease });
       this.#at(this.#random.next() * maxLatencyMs, deliver);
@@ -177,12 +182,12 @@ describe("LeaseMachine", () => {
           const simulation = new Simulation({
             seed,
             count,
-            weather: { loss, maxLatencyMs, drift: 0.1 },
+            faults: { loss, maxLatencyMs, drift: 0.1 },
           });
           simulation.runFor(300_000);
           expect(simulation.worst).toBeLessThanOrEqual(1);
           // Liveness: once the weather is good, a candidate leads within one duration and a look.
-          simulation.weather = { loss: 0, maxLatencyMs: 10, drift: 0.1 };
+          simulation.faults = { loss: 0, maxLatencyMs: 10, drift: 0.1 };
           simulation.runFor(120_000);
           expect(simulation.leaders).toHaveLength(1);
           expect(simulation.worst).toBe(1);
@@ -199,7 +204,7 @@ describe("LeaseMachine", () => {
         seed,
         count: 3,
         timings: clinging,
-        weather: { loss: 0.3, maxLatencyMs: 1_000, drift: 0.1 },
+        faults: { loss: 0.3, maxLatencyMs: 1_000, drift: 0.1 },
       });
       simulation.runFor(300_000);
       return simulation.worst;
@@ -211,7 +216,7 @@ describe("LeaseMachine", () => {
     const simulation = new Simulation({
       seed: 1,
       count: 3,
-      weather: { loss: 0, maxLatencyMs: 20, drift: 0.01 },
+      faults: { loss: 0, maxLatencyMs: 20, drift: 0.01 },
     });
     simulation.runFor(10_000);
     const first = simulation.leaders[0];
@@ -227,7 +232,7 @@ describe("LeaseMachine", () => {
       const simulation = new Simulation({
         seed,
         count: 3,
-        weather: { loss: 0, maxLatencyMs: 50, drift: 0.01 },
+        faults: { loss: 0, maxLatencyMs: 50, drift: 0.01 },
       });
       simulation.runFor(20_000);
       const first = simulation.leaders[0];

@@ -3,7 +3,7 @@
 import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import type { IpAddress } from "../../lib/net/ip-address.ts";
-import type { Holding } from "../allocator/allocation.ts";
+import type { Allocation } from "../allocator/allocation.ts";
 import { addressList } from "../allocator/refusals.ts";
 import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
 import { statusAddresses } from "./service-status.ts";
@@ -20,14 +20,15 @@ export type Origin = (typeof ORIGINS)[number];
 
 /** @param problem why the Service has no address, or not the one that it requests */
 export function assignmentCondition(
-  held: Holding | undefined,
+  allocation: Allocation | undefined,
   problem: Pick<NewCondition, "reason" | "message"> | undefined,
 ): NewCondition {
   const type = ADDRESS_ASSIGNED;
-  if (held === undefined && problem !== undefined) {
+  if (allocation === undefined && problem !== undefined) {
     return { type, status: "False", reason: problem.reason, message: clipMessage(problem.message) };
   }
-  const assignment = held === undefined ? "" : `${opening(held.addresses)} "${held.pool}"`;
+  const assignment =
+    allocation === undefined ? "" : `${messagePrefix(allocation.addresses)} "${allocation.pool}"`;
   if (problem === undefined) {
     return { type, status: "True", reason: "Assigned", message: assignment };
   }
@@ -42,13 +43,13 @@ export function assignmentCondition(
  */
 export function originOf(service: Service): Origin {
   const message = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";
-  const expected = opening(statusAddresses(service));
+  const expected = messagePrefix(statusAddresses(service));
   if (message.startsWith(expected)) return "assigned";
   return message.startsWith(`${KEEPS} ${expected}`) ? "kept" : "foreign";
 }
 
 const KEEPS = "The Service keeps";
 
-function opening(addresses: readonly IpAddress[]): string {
+function messagePrefix(addresses: readonly IpAddress[]): string {
   return `${addressList(addresses)} from pool`;
 }

@@ -3,7 +3,7 @@ import type { Labels, Pool } from "../../lib/config/config.ts";
 import { matchesAny } from "../../lib/config/label-selector.ts";
 
 /** A Service as serviceAllocation sees it. */
-export interface PoolClient {
+export interface LabeledService {
   readonly namespace: string;
   readonly namespaceLabels: Labels | undefined;
   readonly labels: Labels | undefined;
@@ -14,7 +14,7 @@ export interface PoolClient {
  * selector, and the labels must be matched by a service selector. An absent restriction admits
  * every Service. Selectors that match no namespace admit none.
  */
-export function poolAdmits(pool: Pool, client: PoolClient): boolean {
+export function poolAdmits(pool: Pool, client: LabeledService): boolean {
   const allocation = pool.serviceAllocation;
   if (allocation === undefined) return true;
   const { namespaces, namespaceSelectors } = allocation;
@@ -23,6 +23,6 @@ export function poolAdmits(pool: Pool, client: PoolClient): boolean {
     namespaceSelectors.length > 0
       ? matchesAny(namespaceSelectors, client.namespaceLabels)
       : namespaces.length === 0;
-  const namespaceFits = bySelector || namespaces.includes(client.namespace);
-  return namespaceFits && matchesAny(allocation.serviceSelectors, client.labels);
+  const namespaceMatches = bySelector || namespaces.includes(client.namespace);
+  return namespaceMatches && matchesAny(allocation.serviceSelectors, client.labels);
 }

@@ -103,7 +103,7 @@ describe("a pool's status", () => {
     allocate(allocator, {
       service: "n/a",
       families: [family],
-      oneIsEnough: false,
+      preferDualStack: false,
       addresses: [],
       admits: () => true,
     });

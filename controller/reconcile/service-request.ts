@@ -14,9 +14,9 @@ import {
   parseIpAddress,
 } from "../../lib/net/ip-address.ts";
 import { nonEmpty } from "../../lib/non-empty.ts";
-import type { AllocationRequest, KeepRequest } from "../allocator/allocation.ts";
+import type { AllocationRequest, AddressConstraints } from "../allocator/allocation.ts";
 import { addressList } from "../allocator/refusals.ts";
-import { sharingTerms } from "../allocator/sharing.ts";
+import { sharingConfig } from "../allocator/sharing.ts";
 import { poolAdmits } from "./pool-access.ts";
 
 export type ServiceRequest =
@@ -31,7 +31,7 @@ export type ServiceRequest =
       readonly message: string;
     }
   /** The request can't be read. The Service keeps what it has. */
-  | { readonly kind: "unreadable"; readonly message: string; readonly request: KeepRequest }
+  | { readonly kind: "unreadable"; readonly message: string; readonly request: AddressConstraints }
   | { readonly kind: "wanted"; readonly request: AllocationRequest };
 
 /** Reads a Service. `lbClass` is the class that Herald serves. Undefined means no class. */
@@ -70,10 +70,10 @@ export function readServiceRequest(
   const specIp = nonEmpty(service.spec.loadBalancerIP);
   const annotatedIps = nonEmpty(annotations.loadBalancerIps);
   const isRequested = specIp !== undefined || annotatedIps !== undefined;
-  const keep: KeepRequest = {
+  const keep: AddressConstraints = {
     service: keyOf(service),
     families,
-    oneIsEnough: policy === "PreferDualStack",
+    preferDualStack: policy === "PreferDualStack",
     admits: (pool) => poolAdmits(pool, client),
     ...readSharing(service, nonEmpty(annotations.allowSharedIp), isRequested),
   };
@@ -107,7 +107,7 @@ function readSharing(
   { spec }: Service,
   key: string | undefined,
   isRequested: boolean,
-): Pick<KeepRequest, "sharing"> {
+): Pick<AddressConstraints, "sharing"> {
   if (key === undefined) return {};
   const isLocal = spec.externalTrafficPolicy === "Local";
   const selector = isLocal
@@ -115,7 +115,7 @@ function readSharing(
     : [];
   const ports = (spec.ports ?? []).map(({ protocol, port }) => `${protocol ?? "TCP"}/${port}`);
   const backend = selector.length === 0 ? "" : JSON.stringify(selector);
-  return { sharing: sharingTerms(key, backend, ports, isRequested) };
+  return { sharing: sharingConfig(key, backend, ports, isRequested) };
 }
 
 /** The families of the cluster IPs. Kubernetes lists the primary one first. */

@@ -96,10 +96,10 @@ test("moves it too if the report came while no controller ran", async () => {
 
 test("avoids at most three addresses per machine, and stays if none is better", async () => {
   const world = await cluster("a");
-  for (let turn = 0; turn < 6; turn++) await conflict(world, "a");
+  for (let index = 0; index < 6; index++) await conflict(world, "a");
   expect(world.ip("a")).toBe("10.0.0.4");
-  for (let turn = 0; turn < 20; turn++) {
-    await conflict(world, "a", { mac: `02:00:00:00:01:${10 + turn}` });
+  for (let index = 0; index < 20; index++) {
+    await conflict(world, "a", { mac: `02:00:00:00:01:${10 + index}` });
   }
   expect(world.ip("a")).toBe("10.0.0.10");
   // The avoided addresses are still there for Services that need one.

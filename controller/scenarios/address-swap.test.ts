@@ -1,7 +1,7 @@
 /** Two Services swap their addresses, and never have the same one at once. */
 import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
-import { WatchfulClient } from "./late-client-fake.ts";
+import { DuplicateDetectingClient } from "./delaying-client-fake.ts";
 import { World } from "./world-fake.ts";
 
 const IPS = "metallb.io/loadBalancerIPs";
@@ -12,7 +12,7 @@ function request(world: World, name: string, annotation: string, value: string):
   });
 }
 
-async function expectExchange(world: World, client: WatchfulClient): Promise<void> {
+async function expectExchange(world: World, client: DuplicateDetectingClient): Promise<void> {
   await world.settle();
   expect([
     world.ip("blue"),
@@ -20,7 +20,7 @@ async function expectExchange(world: World, client: WatchfulClient): Promise<voi
     world.ip("green"),
     world.condition("green"),
   ]).toEqual(["10.0.0.2", "True Assigned", "10.0.0.1", "True Assigned"]);
-  expect(client.doubled).toEqual([]);
+  expect(client.duplicates).toEqual([]);
 }
 
 describe.each([
@@ -34,7 +34,7 @@ describe.each([
     for (const [name, ip] of Object.entries(initial)) {
       world.service(name, { annotations: { [IPS]: ip } });
     }
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     await world.lead({ client });
     request(world, first, IPS, initial[second]);
     if (gap > 0) await world.settle(gap);
@@ -58,7 +58,7 @@ test("a controller that starts finds the exchange before, in the middle, and aft
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("blue", { annotations: { [IPS]: "10.0.0.2" }, ingress: shown.blue });
     world.service("green", { annotations: { [IPS]: "10.0.0.1" }, ingress: shown.green });
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     await world.lead({ client });
     await expectExchange(world, client);
   }
@@ -69,7 +69,7 @@ test("a Service shows its new address only after the other one has let go of it"
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("blue", { annotations: { [IPS]: "10.0.0.2" }, ingress: ["10.0.0.1"] });
   world.service("green", { ingress: ["10.0.0.2"] });
-  const client = new WatchfulClient(world);
+  const client = new DuplicateDetectingClient(world);
   await world.lead({ client });
   await world.settle(5_000);
   const error = new KubeError({ code: 500, reason: "InternalError", message: "no leader" });

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ipAddressPools, type Service } from "../../lib/kube/objects.ts";
 import { webhookRoutes } from "../webhook/routes.ts";
-import { LateClient } from "./late-client-fake.ts";
+import { DelayingClient } from "./delaying-client-fake.ts";
 import { NAMESPACE, World } from "./world-fake.ts";
 
 const POOLS = ["a", "b", "c", "d"];
@@ -108,7 +108,7 @@ test("keeps addresses that both configurations have, in any order of changes", a
   await fc.assert(
     fc.asyncProperty(configurations, configurations, steps, async (before, after, course) => {
       const world = new World();
-      const client = new LateClient(world.client);
+      const client = new DelayingClient(world.client);
       const validate = webhookRoutes({ client: world.client, namespace: NAMESPACE }).get(
         "/validate-metallb-io-v1beta1-ipaddresspool",
       );

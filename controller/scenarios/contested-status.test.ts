@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import type { ObjectName } from "../../lib/kube/client.ts";
 import { configurationStates, ipAddressPools, nodes } from "../../lib/kube/objects.ts";
-import { LateClient } from "./late-client-fake.ts";
+import { DelayingClient } from "./delaying-client-fake.ts";
 import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 /**
  * Another load balancer that also handles the Service "a", and overwrites each change of its
  * status.
  */
-function rival(world: World, isAtWork: () => boolean): LateClient {
-  const client = new LateClient(world.client);
+function otherLoadBalancer(world: World, isAtWork: () => boolean): DelayingClient {
+  const client = new DelayingClient(world.client);
   client.onPatched = ({ name }: ObjectName, plural: string) => {
     const answer = (): void =>
       world.change(name, (service) => {
@@ -28,7 +28,7 @@ test("rate-limits the writes of a contested status, and records one event", asyn
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
   let isAtWork = true;
-  await world.lead({ client: rival(world, () => isAtWork) });
+  await world.lead({ client: otherLoadBalancer(world, () => isAtWork) });
   await world.settle(60_000);
   expect(world.patches()).toBeLessThanOrEqual(7 * 10);
   expect(world.events("a").filter((event) => event.startsWith("StatusContested"))).toHaveLength(1);
@@ -50,7 +50,7 @@ test("rate-limits the writes of a contested status, and records one event", asyn
 test("a contest that lasts gets one warning, and a write in 40 s", async () => {
   const world = oneAddress("a");
   let isAtWork = true;
-  await world.lead({ client: rival(world, () => isAtWork) });
+  await world.lead({ client: otherLoadBalancer(world, () => isAtWork) });
   await world.settle(300_000);
   const before = world.patches();
   await world.settle(400_000);
@@ -65,7 +65,7 @@ test.each([
   { type: configurationStates, name: "controller", writes: 2 },
 ])("backs off if a program keeps undoing the status of a $type.kind", async (undone) => {
   const world = oneAddress("a");
-  const client = new LateClient(world.client);
+  const client = new DelayingClient(world.client);
   const undo = (): void => {
     const object = world.client.peek(undone.type, { namespace: NAMESPACE, name: undone.name });
     if (object !== undefined) world.client.put(undone.type, { ...object, status: {} });
@@ -83,7 +83,7 @@ test.each([
 
 test("assigns other Services at once, but not the contested address", async () => {
   const world = oneAddress("a");
-  await world.lead({ client: rival(world, () => true) });
+  await world.lead({ client: otherLoadBalancer(world, () => true) });
   await world.settle(30_000);
   world.service("b");
   await world.settle(1_000);
@@ -114,7 +114,7 @@ test("corrects the ipMode that another program wrote", async () => {
 
 test("doesn't blame another load balancer if a user only removes the annotation", async () => {
   const world = oneAddress("a");
-  const client = new LateClient(world.client);
+  const client = new DelayingClient(world.client);
   const removeAnnotations = (): void =>
     world.change("a", ({ metadata }) => {
       metadata.annotations = {};
@@ -138,7 +138,7 @@ test("doesn't advise adding the node's IP to a pool when ServiceLB has written i
   const world = oneAddress("a");
   const addresses = [{ type: "InternalIP", address: "192.168.0.7" }];
   world.client.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
-  await world.lead({ client: rival(world, () => true) });
+  await world.lead({ client: otherLoadBalancer(world, () => true) });
   await world.settle(5_000);
   const events = world.events("a").join("\n");
   expect(events).toMatch(/192\.168\.0\.7 is an address of Node node1.*ServiceLB/);
@@ -148,7 +148,7 @@ test("doesn't advise adding the node's IP to a pool when ServiceLB has written i
 test("a brief contest has brief pauses, however long the controller has run", async () => {
   const world = oneAddress();
   let isAtWork = true;
-  await world.lead({ client: rival(world, () => isAtWork) });
+  await world.lead({ client: otherLoadBalancer(world, () => isAtWork) });
   await world.settle(600_000);
   world.service("a");
   await world.settle(15_000);
@@ -159,7 +159,7 @@ test("a brief contest has brief pauses, however long the controller has run", as
 
 test("a controller that has stopped reports no contest", async () => {
   const world = oneAddress("a");
-  const controller = await world.lead({ client: rival(world, () => true) });
+  const controller = await world.lead({ client: otherLoadBalancer(world, () => true) });
   await world.settle(500);
   expect(world.warnings).toEqual(["statusContested"]);
   await controller.stop();

@@ -121,7 +121,7 @@ test("a refused Service reports it when another takes the address that it reques
 });
 
 /** The Service "s" has both addresses of the pool "p". */
-async function holderOfBoth(requested = ""): Promise<World> {
+async function serviceWithBoth(requested = ""): Promise<World> {
   const world = new World();
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
   world.service("s", {
@@ -134,7 +134,7 @@ async function holderOfBoth(requested = ""): Promise<World> {
 }
 
 test("both addresses of a deleted Service go to waiting Services at once", async () => {
-  const world = await holderOfBoth();
+  const world = await serviceWithBoth();
   world.service("four");
   world.service("six", { spec: IPV6_ONLY });
   await world.settle();
@@ -144,7 +144,7 @@ test("both addresses of a deleted Service go to waiting Services at once", async
 });
 
 test("a new IPv6 range serves the Service first that had an address of the old one", async () => {
-  const world = await holderOfBoth();
+  const world = await serviceWithBoth();
   world.service("six", { spec: IPV6_ONLY });
   world.pool("p", ["10.0.0.0/24", "fd00::2/128"]);
   await world.settle(60_000);
@@ -152,7 +152,7 @@ test("a new IPv6 range serves the Service first that had an address of the old o
 });
 
 test("a request for an address of a new IPv6 range doesn't wait for the grace period", async () => {
-  const world = await holderOfBoth("10.0.0.1,fd00::1");
+  const world = await serviceWithBoth("10.0.0.1,fd00::1");
   world.pool("p", ["10.0.0.1/32", "fd00::2/128"]);
   world.change("s", ({ metadata }) => {
     metadata.annotations = { "metallb.io/loadBalancerIPs": "10.0.0.1,fd00::2" };
@@ -164,7 +164,7 @@ test("a request for an address of a new IPv6 range doesn't wait for the grace pe
 test.each(["10.0.0.1", "10.0.0.2"])(
   "a Service that requests only %s is told why it loses its IPv6 address",
   async (requested) => {
-    const world = await holderOfBoth();
+    const world = await serviceWithBoth();
     world.change("s", ({ spec }) => (spec.loadBalancerIP = requested));
     world.pool("p", ["10.0.0.0/24"]);
     await world.settle(60_000);

@@ -29,7 +29,7 @@ import { stopCluster } from "../../speaker/main-thread/scenarios/bgp-cluster-fak
 import { addService, Cluster } from "../../speaker/main-thread/scenarios/cluster-fake.ts";
 import { ConfigReconciler } from "../../speaker/main-thread/table/config-reconciler.ts";
 import { findViolations } from "../../test/controller/end-state-checker.ts";
-import { SequenceCluster } from "../../test/controller/sequence-scene.ts";
+import { SequenceCluster } from "../../test/controller/sequence-cluster.ts";
 import {
   announcementHistory,
   PLAIN,
@@ -55,7 +55,7 @@ test("converges if an address is copied, and the record of its owner is overwrit
     { kind: "create", name: "a", shape: { ...PLAIN, ips: "10.0.0.2" } },
     { kind: "create", name: "b", shape: PLAIN },
     { kind: "wait", ms: 300 },
-    { kind: "hold", verb: "watch", plural: "services" },
+    { kind: "delay", verb: "watch", plural: "services" },
     { kind: "change", name: "a", shape: PLAIN, field: "ips" },
     { kind: "edit", name: "a", ingress: ["10.0.0.1", "lb.example.com"] },
     { kind: "mark", name: "b", what: "otherReason" },
@@ -64,37 +64,37 @@ test("converges if an address is copied, and the record of its owner is overwrit
 });
 
 async function assertConverges(steps: readonly Step[]): Promise<void> {
-  const scene = await SequenceCluster.begin();
-  const { world } = scene;
-  const doubled = noteDoubled(scene);
-  for (const each of steps) await scene.perform(each);
+  const fixture = await SequenceCluster.begin();
+  const { world } = fixture;
+  const duplicates = recordDuplicates(fixture);
+  for (const each of steps) await fixture.perform(each);
   // This ends the reservations for other classes, which depend on the time of the last start.
   for (const { metadata, spec } of world.client.peekAll<Service>(services)) {
     if (spec.loadBalancerClass === undefined) continue;
     world.change(metadata.name, ({ status }) => delete status?.loadBalancer);
   }
-  await scene.finish();
+  await fixture.finish();
   expect(findViolations(world)).toStrictEqual([]);
-  expect(doubled).toStrictEqual([]);
-  const before = scene.state();
-  const calls = writes(scene);
-  expect(await scene.resync(600_000), "nothing is sent without need").toStrictEqual([]);
-  await scene.restart();
+  expect(duplicates).toStrictEqual([]);
+  const before = fixture.state();
+  const calls = writes(fixture);
+  expect(await fixture.resync(600_000), "nothing is sent without need").toStrictEqual([]);
+  await fixture.restart();
   await world.settle(60_000);
   expect(findViolations(world), "after a restart").toStrictEqual([]);
-  expect(scene.state(), "a restart moves nothing, and finds every reason true").toStrictEqual(
+  expect(fixture.state(), "a restart moves nothing, and finds every reason true").toStrictEqual(
     before,
   );
-  expect(writes(scene), "a restart writes nothing").toStrictEqual(calls);
+  expect(writes(fixture), "a restart writes nothing").toStrictEqual(calls);
 }
 
 test("a resync makes up for changes that the reconcilers have missed", async () => {
-  const { scene, cluster } = await withSpeakers();
-  const { world } = scene;
+  const { fixture, cluster } = await withSpeakers();
+  const { world } = fixture;
   const metadata = { namespace: NAMESPACE, name: "all" };
   world.client.put(l2Advertisements, { metadata, spec: {} });
   addService(world.client, "a", "10.0.0.2", { clusterIPs: ["10.96.0.1"] });
-  await scene.finish();
+  await fixture.finish();
 
   const triggers = [
     vi.spyOn(WorkQueue.prototype, "add").mockReturnValue(),
@@ -102,41 +102,41 @@ test("a resync makes up for changes that the reconcilers have missed", async () 
   ];
   world.client.remove(l2Advertisements, metadata);
   world.service("b");
-  await scene.finish();
+  await fixture.finish();
   for (const trigger of triggers) trigger.mockRestore();
   expect([cluster.threads.get("node1")?.rows.size, world.ip("b")]).toEqual([1, undefined]);
 
-  await scene.resync(10_000);
+  await fixture.resync(10_000);
   expect([cluster.threads.get("node1")?.rows.size, world.ip("b")]).toEqual([0, "10.0.0.2"]);
   expect(JSON.stringify(world.get("a").status)).toContain("NoAdvertisement");
 });
 
 /** A controller with a reporter, and two speakers. There is no advertisement yet. */
-async function withSpeakers(): Promise<{ scene: SequenceCluster; cluster: Cluster }> {
-  const scene = await SequenceCluster.begin({ hasReporter: true });
-  const { client, clock } = scene.world;
+async function withSpeakers(): Promise<{ fixture: SequenceCluster; cluster: Cluster }> {
+  const fixture = await SequenceCluster.begin({ hasReporter: true });
+  const { client, clock } = fixture.world;
   const cluster = new Cluster(client, clock);
-  scene.world.dropPool("my-ippool");
+  fixture.world.dropPool("my-ippool");
   client.remove(l2Advertisements, { namespace: NAMESPACE, name: "my-l2-advertise" });
   for (const pod of client.peekAll(pods)) {
     client.put(pods, { ...pod, status: { phase: "Running" } });
   }
   await cluster.start("node1", "node2");
-  return { scene, cluster };
+  return { fixture, cluster };
 }
 
 async function assertAnnounces(steps: readonly Step[]): Promise<void> {
-  const { scene, cluster } = await withSpeakers();
+  const { fixture, cluster } = await withSpeakers();
   const { clock } = cluster;
   for (const each of steps) {
-    await scene.perform(each);
-    scene.mendPools();
+    await fixture.perform(each);
+    fixture.dropOverlappingPools();
   }
-  await scene.finish();
+  await fixture.finish();
   const [conditions, announcements] = [conditionsIn(cluster), announcementsIn(cluster)];
-  const requests = await scene.resync(40_000);
+  const requests = await fixture.resync(40_000);
 
-  await scene.restart();
+  await fixture.restart();
   await clock.advance(40_000);
   expect(conditions, "conditions").toEqual(conditionsIn(cluster));
   await stopCluster(cluster);
@@ -201,8 +201,8 @@ function writes({ world }: SequenceCluster): string[] {
  * overwrites the record of its owner, a new leader can't tell who the owner is. Then it may leave
  * the address with the copy.
  */
-function noteDoubled(scene: SequenceCluster): string[] {
-  const doubled: string[] = [];
+function recordDuplicates(fixture: SequenceCluster): string[] {
+  const duplicates: string[] = [];
   const given = new Map<string, Set<string>>();
   const written = new Map<string, string>();
   const keyed = new Set<string>();
@@ -210,17 +210,17 @@ function noteDoubled(scene: SequenceCluster): string[] {
     Object.keys(metadata.annotations ?? {}).some((annotation) =>
       annotation.endsWith("/allow-shared-ip"),
     );
-  scene.onPatched = (name, before) => {
+  fixture.onPatched = (name, before) => {
     // Without addresses, the patch says only what is wrong with those that another program wrote.
     const { body } =
-      scene.world.client.calls.findLast(
+      fixture.world.client.calls.findLast(
         ({ verb, plural }) => verb === "patch" && plural === "services",
       ) ?? {};
     const patched = JSON.stringify(body).includes('"loadBalancer"') ? name : undefined;
-    written.set(before.metadata.uid ?? "", recordOf(scene.world.get(name)));
+    written.set(before.metadata.uid ?? "", recordOf(fixture.world.get(name)));
     const isUndecidable = (address: string, owner: Service): boolean =>
       shows(before, address) && written.get(owner.metadata.uid ?? "") !== recordOf(owner);
-    const all = scene.world.client.peekAll<Service>(services);
+    const all = fixture.world.client.peekAll<Service>(services);
     for (const service of all) if (mayHaveShared(service)) keyed.add(service.metadata.uid ?? "");
     for (const {
       metadata: { uid = "", name },
@@ -245,12 +245,12 @@ function noteDoubled(scene: SequenceCluster): string[] {
             !isUndecidable(address, other),
         );
         if (common.length > 0) {
-          doubled.push(`${name} got ${common.join()} beside ${other.metadata.name}`);
+          duplicates.push(`${name} got ${common.join()} beside ${other.metadata.name}`);
         }
       }
     }
   };
-  return doubled;
+  return duplicates;
 }
 
 function shows({ status }: Service, address: string): boolean {

@@ -46,7 +46,7 @@ test("looks at many Services in several turns when the pools change", async () =
 test("an address that becomes free between two turns is assigned at once", async () => {
   const world = oneAddress();
   world.pool("p", ["10.0.0.1-10.0.0.2"]);
-  for (const name of ["holder", "next"]) {
+  for (const name of ["owner", "next"]) {
     world.service(name, { spec: { loadBalancerIP: "10.0.0.2" } });
   }
   for (const name of ["first", ...ASKING]) {
@@ -56,7 +56,7 @@ test("an address that becomes free between two turns is assigned at once", async
   await world.settle(5_000);
   slowDown(world);
   world.drop("first");
-  world.drop("holder");
+  world.drop("owner");
   await world.settle(10);
   expect(world.ip("next")).toBe("10.0.0.2");
 });

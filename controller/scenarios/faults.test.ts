@@ -7,7 +7,7 @@ import {
   type CoreEvent,
   type CustomResource,
 } from "../../lib/kube/objects.ts";
-import { LateClient } from "./late-client-fake.ts";
+import { DelayingClient } from "./delaying-client-fake.ts";
 import { ANNOTATION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 describe("restart and takeover", () => {
@@ -15,11 +15,11 @@ describe("restart and takeover", () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("a");
-    const laggard = new LateClient(world.client);
+    const laggard = new DelayingClient(world.client);
     const standby = world.start({ client: laggard });
     await world.settle();
     expect(world.patches()).toBe(0);
-    laggard.hold("watch");
+    laggard.delay("watch");
     // The last write of the former leader. The standby's watch hasn't received it.
     world.service("b", { ingress: ["10.0.0.1"] });
     void standby.lead();
@@ -109,24 +109,24 @@ describe("configuration", () => {
   test("takes nothing from a bad pool when it starts with it, and uses the others", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.9-10.0.0.1"]);
-    world.service("holder", { ingress: ["10.0.0.5"], annotations: { [ANNOTATION]: "p" } });
+    world.service("owner", { ingress: ["10.0.0.5"], annotations: { [ANNOTATION]: "p" } });
     world.service("pending");
     world.service("of-pool", { annotations: { "metallb.io/address-pool": "p" } });
     world.service("fixed", { annotations: { "metallb.io/loadBalancerIPs": "10.0.0.7" } });
     await world.lead();
     await world.settle(100_000);
-    expect([world.ip("holder"), world.condition("holder")]).toEqual(["10.0.0.5", "True Assigned"]);
+    expect([world.ip("owner"), world.condition("owner")]).toEqual(["10.0.0.5", "True Assigned"]);
     for (const name of ["pending", "of-pool", "fixed"]) {
       expect(world.events(name).at(-1)).toMatch(/ool "p".* has an error/);
     }
     for (const name of ["of-pool", "fixed"]) world.drop(name);
     world.pool("good", ["10.9.0.1/32"]);
     await world.settle(100_000);
-    expect([world.ip("holder"), world.ip("pending")]).toEqual(["10.0.0.5", "10.9.0.1"]);
+    expect([world.ip("owner"), world.ip("pending")]).toEqual(["10.0.0.5", "10.9.0.1"]);
     world.service("next");
     world.pool("p", ["10.0.0.5-10.0.0.9"]);
     await world.settle();
-    expect([world.ip("holder"), world.ip("next"), world.condition("holder")]).toEqual([
+    expect([world.ip("owner"), world.ip("next"), world.condition("owner")]).toEqual([
       "10.0.0.5",
       "10.0.0.6",
       "True Assigned",

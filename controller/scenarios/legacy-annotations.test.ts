@@ -12,7 +12,7 @@ describe("the pool that a former MetalLB wrote on a Service", () => {
   test("stays next to the current annotation, without a warning", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
-    world.service("holder", {
+    world.service("owner", {
       annotations: { [FORMER_POOL]: "long-gone" },
       ingress: ["10.0.0.4"],
     });
@@ -21,14 +21,14 @@ describe("the pool that a former MetalLB wrote on a Service", () => {
       spec: { loadBalancerIP: "192.0.2.1" },
     });
     await world.lead();
-    expect(world.get("holder").metadata.annotations).toEqual({
+    expect(world.get("owner").metadata.annotations).toEqual({
       [ANNOTATION]: "p",
       [FORMER_POOL]: "long-gone",
     });
     expect(world.get("pending").metadata.annotations).toEqual({ [FORMER_POOL]: "long-gone" });
-    expect([world.ip("holder"), world.patches()]).toEqual(["10.0.0.4", 2]);
+    expect([world.ip("owner"), world.patches()]).toEqual(["10.0.0.4", 2]);
     expect([
-      world.events("holder"),
+      world.events("owner"),
       world.events("pending").map((event) => event.split(":")[0]),
     ]).toEqual([[], ["AllocationFailed"]]);
   });

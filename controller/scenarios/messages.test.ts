@@ -60,7 +60,7 @@ test("a message that is still true isn't rewritten when other Services come and 
   const world = new World();
   world.pool("p", ["10.0.0.1/32"]);
   world.pool("other", ["10.1.0.1-10.1.0.9"], { autoAssign: false });
-  for (const name of ["holder", "waiting", "waiting-too"]) world.service(name);
+  for (const name of ["owner", "waiting", "waiting-too"]) world.service(name);
   await world.lead();
   const before = ["waiting", "waiting-too"].map((name) => world.get(name).metadata.resourceVersion);
   for (const name of ["x", "y", "z"]) {

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "vitest";
 import { oneAddress, World } from "./world-fake.ts";
 
-async function twoHolders(): Promise<World> {
+async function twoServices(): Promise<World> {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.2"]);
   world.pool("spare", ["10.0.1.1-10.0.1.9"]);
@@ -22,7 +22,7 @@ describe("a split", () => {
   test.each([0, 1, 100, 900, 25_000])(
     "whose second half comes %s ms after the first keeps both",
     async (gap) => {
-      const world = await twoHolders();
+      const world = await twoServices();
       world.pool("p", ["10.0.0.1/32"]);
       if (gap > 0) await world.clock.advance(gap);
       world.pool("s", ["10.0.0.2/32"]);
@@ -38,7 +38,7 @@ describe("a split", () => {
   );
 
   test("into three, with something else between", async () => {
-    const world = await twoHolders();
+    const world = await twoServices();
     world.pool("p", ["10.0.0.3/32"]);
     for (const [name, entry] of [
       ["s", "10.0.0.1/32"],
@@ -54,7 +54,7 @@ describe("a split", () => {
 });
 
 test("a pool that is deleted and made again under another name keeps its Services", async () => {
-  const world = await twoHolders();
+  const world = await twoServices();
   world.dropPool("p");
   await world.clock.advance(200);
   world.pool("r", ["10.0.0.1-10.0.0.2"]);
@@ -66,7 +66,7 @@ test("a pool that is deleted and made again under another name keeps its Service
 });
 
 test("a removed address goes 30 s after the last change, with a warning before", async () => {
-  const world = await twoHolders();
+  const world = await twoServices();
   world.pool("p", ["10.0.0.1/32"]);
   await world.settle(20_000);
   expect([...shown(world), world.condition("b")]).toEqual([
@@ -87,26 +87,26 @@ test("a removed address goes 30 s after the last change, with a warning before",
 });
 
 test("a removed address goes after ten minutes, even if changes never stop", async () => {
-  const world = await twoHolders();
+  const world = await twoServices();
   world.service("other", { spec: { type: "ClusterIP" } });
   world.pool("p", ["10.0.0.1/32"]);
-  for (let turn = 0; turn < 31; turn++) {
-    world.change("other", ({ metadata }) => (metadata.labels = { turn: `${turn}` }));
+  for (let index = 0; index < 31; index++) {
+    world.change("other", ({ metadata }) => (metadata.labels = { index: `${index}` }));
     await world.settle(20_000);
   }
   expect(shown(world)).toEqual(["10.0.0.1", "10.0.1.1"]);
 });
 
 test("a pool with other addresses serves those first who had one before", async () => {
-  const world = oneAddress("holder", "waiting");
+  const world = oneAddress("owner", "waiting");
   await world.lead();
   world.pool("p", ["10.9.0.1/32"]);
   await world.settle(60_000);
-  expect([world.ip("holder"), world.ip("waiting")]).toEqual(["10.9.0.1", undefined]);
+  expect([world.ip("owner"), world.ip("waiting")]).toEqual(["10.9.0.1", undefined]);
 });
 
 test("Services that lost their pool don't delay others in a pool that they can't use", async () => {
-  const world = await twoHolders();
+  const world = await twoServices();
   world.pool("tenant", ["10.0.2.1-10.0.2.2"], { autoAssign: false });
   world.dropPool("p");
   await world.settle();

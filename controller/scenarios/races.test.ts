@@ -7,7 +7,7 @@ import {
   pods,
   type Service,
 } from "../../lib/kube/objects.ts";
-import { WatchfulClient } from "./late-client-fake.ts";
+import { DuplicateDetectingClient } from "./delaying-client-fake.ts";
 import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 const BROKEN = new KubeError({ code: 500, reason: "InternalError", message: "etcd" });
@@ -38,10 +38,10 @@ describe("takeover", () => {
     const world = new World();
     world.pool("old", ["10.0.0.1/32"]);
     const first = await world.lead();
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     const standby = world.start({ client });
     await world.settle();
-    client.hold("watch", "ipaddresspools");
+    client.delay("watch", "ipaddresspools");
     world.pool("new", ["10.0.1.0/24"], { autoAssign: false });
     world.service("web", { annotations: { "metallb.io/address-pool": "new" } });
     world.service("db");
@@ -61,10 +61,10 @@ describe("takeover", () => {
     const world = new World();
     world.pool("p", ["10.0.0.1/32"]);
     world.service("a", { ingress: ["10.0.0.1"] });
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     const standby = world.start({ client });
     await world.settle();
-    client.hold("list");
+    client.delay("list");
     void standby.lead();
     await world.settle();
     world.drop("a");
@@ -79,18 +79,18 @@ describe("takeover", () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("a");
-    const client = new WatchfulClient(world);
-    client.hold("list");
+    const client = new DuplicateDetectingClient(world);
+    client.delay("list");
     const standby = world.start({ client });
     await world.settle();
     world.service("b", { ingress: ["10.0.0.1"] });
     void standby.lead();
     client.release();
-    client.hold("watch");
+    client.delay("watch");
     await world.settle();
     client.release();
     await world.settle();
-    expect(client.doubled).toEqual([]);
+    expect(client.duplicates).toEqual([]);
     expect([world.ip("a"), world.ip("b")]).toEqual(["10.0.0.2", "10.0.0.1"]);
   });
 
@@ -98,10 +98,10 @@ describe("takeover", () => {
     const world = new World();
     world.pool("p", ["nonsense"]);
     world.service("a");
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     const standby = world.start({ client });
     await world.settle();
-    client.hold("watch");
+    client.delay("watch");
     world.service("b", { ingress: ["10.0.0.1"] });
     void standby.lead();
     await world.settle();
@@ -109,7 +109,7 @@ describe("takeover", () => {
     await world.settle();
     client.release();
     await world.settle();
-    expect(client.doubled).toEqual([]);
+    expect(client.duplicates).toEqual([]);
     expect([world.ip("a"), world.ip("b")]).toEqual(["10.0.0.2", "10.0.0.1"]);
   });
 });
@@ -260,7 +260,7 @@ describe("a request for an IP counts during the quiet period", () => {
 describe("what lags or comes late", () => {
   test("a Service whose turn hasn't come keeps others off the address that it shows", async () => {
     const world = oneAddress("first", "waiting", "copy");
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     await world.lead({ client });
     // After a change by the user, Services that show an address wait for a second.
     world.change("copy", (service) => {
@@ -269,13 +269,13 @@ describe("what lags or comes late", () => {
     });
     world.drop("first");
     await world.settle(5000);
-    expect(client.doubled).toEqual([]);
+    expect(client.duplicates).toEqual([]);
     expect([world.ip("waiting"), world.ip("copy")].filter(Boolean)).toEqual(["10.0.0.1"]);
   });
 
   test("a change of the pools gives no address back that another Service has now", async () => {
     const world = oneAddress("former");
-    const client = new WatchfulClient(world);
+    const client = new DuplicateDetectingClient(world);
     await world.lead({ client });
     world.service("next");
     world.change("next", ({ metadata }) => (metadata.labels = { team: "red" }));
@@ -283,13 +283,13 @@ describe("what lags or comes late", () => {
       serviceAllocation: { serviceSelectors: [{ matchLabels: { team: "red" } }] },
     });
     await world.settle(29_000);
-    client.hold("watch", "services");
+    client.delay("watch", "services");
     await world.settle(3_000);
     world.pool("else", ["10.5.0.1/32"], { autoAssign: false });
     await world.settle();
     client.release();
     await world.settle();
-    expect([world.ip("former"), world.ip("next"), client.doubled]).toEqual([
+    expect([world.ip("former"), world.ip("next"), client.duplicates]).toEqual([
       undefined,
       "10.0.0.1",
       [],

@@ -50,11 +50,11 @@ describe("an older Service that takes any address", () => {
   });
 
   test("leaves a released address to the Service that requests it", async () => {
-    const world = oneAddress("holder", "app");
+    const world = oneAddress("owner", "app");
     await world.lead();
     world.service("ingress", FIRST);
     await world.settle();
-    world.drop("holder");
+    world.drop("owner");
     await world.settle();
     expect([world.ip("app"), world.ip("ingress")]).toEqual([undefined, "10.0.0.1"]);
   });

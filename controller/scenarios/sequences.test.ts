@@ -5,9 +5,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type CoreEvent, events, type Service, services } from "../../lib/kube/objects.ts";
-import { entitled, findViolations, overtaken } from "../../test/controller/end-state-checker.ts";
-import { SequenceCluster } from "../../test/controller/sequence-scene.ts";
-import { calmStep, type Step } from "../../test/controller/sequence-steps.ts";
+import {
+  mustKeepAddresses,
+  findViolations,
+  findOrderViolations,
+} from "../../test/controller/end-state-checker.ts";
+import { SequenceCluster } from "../../test/controller/sequence-cluster.ts";
+import { stepWithoutFaults, type Step } from "../../test/controller/sequence-steps.ts";
 import { histories } from "../../test/seed.ts";
 import { CONDITION } from "./world-fake.ts";
 
@@ -38,23 +42,23 @@ function viewOf({ metadata, status }: Service): View {
 }
 
 /** Records the changes in the controller's patches, to compare them with its events. */
-class Chronicle {
-  readonly #scene: SequenceCluster;
+class PatchRecorder {
+  readonly #fixture: SequenceCluster;
   #views = new Map<string, View>();
   readonly expected = { assigned: 0, problems: 0 };
   readonly patched = new Map<string, number>();
   /** Addresses that a Service got while another one showed them. */
-  readonly doubled: string[] = [];
+  readonly duplicates: string[] = [];
 
-  constructor(scene: SequenceCluster) {
-    this.#scene = scene;
-    scene.onPatched = () => this.#compare();
+  constructor(fixture: SequenceCluster) {
+    this.#fixture = fixture;
+    fixture.onPatched = () => this.#compare();
   }
 
   /** Starts from the Services' current state, which the controller didn't cause. */
   refresh(): ReadonlyMap<string, View> {
     this.#views = new Map(
-      this.#scene.world.client
+      this.#fixture.world.client
         .peekAll<Service>(services)
         .map((service) => [service.metadata.name, viewOf(service)]),
     );
@@ -74,17 +78,17 @@ class Chronicle {
         if (
           other !== name &&
           shown.some((address) => gained.includes(address)) &&
-          !this.#scene.mayShare(name, other)
+          !this.#fixture.mayShare(name, other)
         ) {
-          this.doubled.push(`${name} got ${gained.join()} beside ${other}`);
+          this.duplicates.push(`${name} got ${gained.join()} beside ${other}`);
         }
       }
     }
   }
 }
 
-function counted(scene: SequenceCluster, reasons: readonly string[]): number {
-  return scene.world.client
+function counted(fixture: SequenceCluster, reasons: readonly string[]): number {
+  return fixture.world.client
     .peekAll<CoreEvent>(events)
     .filter(({ reason }) => reason !== undefined && reasons.includes(reason))
     .reduce((sum, { count }) => sum + (count ?? 1), 0);
@@ -92,12 +96,12 @@ function counted(scene: SequenceCluster, reasons: readonly string[]): number {
 
 /** The Services that moved without a reason. */
 function movedWithoutCause(
-  scene: SequenceCluster,
+  fixture: SequenceCluster,
   before: ReadonlyMap<string, readonly string[]>,
-  { stay, stayOrGetMore }: ReturnType<typeof entitled>,
+  { stay, stayOrGetMore }: ReturnType<typeof mustKeepAddresses>,
 ): string[] {
   return stayOrGetMore.flatMap((name) => {
-    const now = viewOf(scene.world.get(name));
+    const now = viewOf(fixture.world.get(name));
     const shown = before.get(name) ?? [];
     if (shown.every((address, index) => now.shown[index] === address)) return [];
     return stay.includes(name) || now.isProblem
@@ -107,41 +111,42 @@ function movedWithoutCause(
 }
 
 async function follow(steps: readonly Step[]): Promise<void> {
-  const scene = await SequenceCluster.begin();
-  const chronicle = new Chronicle(scene);
+  const fixture = await SequenceCluster.begin();
+  const recorder = new PatchRecorder(fixture);
   for (const [index, each] of steps.entries()) {
-    const before = new Map([...chronicle.refresh()].map(([name, { shown }]) => [name, shown]));
-    const uids = new Map([...chronicle.refresh()].map(([name, { uid }]) => [name, uid]));
-    chronicle.patched.clear();
-    const done = scene.perform(each);
-    const changes = scene.mendPools() + (each.kind === "rename" || each.kind === "split" ? 2 : 1);
-    for (const [name, { uid }] of chronicle.refresh()) {
+    const before = new Map([...recorder.refresh()].map(([name, { shown }]) => [name, shown]));
+    const uids = new Map([...recorder.refresh()].map(([name, { uid }]) => [name, uid]));
+    recorder.patched.clear();
+    const done = fixture.perform(each);
+    const changes =
+      fixture.dropOverlappingPools() + (each.kind === "rename" || each.kind === "split" ? 2 : 1);
+    for (const [name, { uid }] of recorder.refresh()) {
       if (uids.get(name) !== uid) before.delete(name);
     }
-    const kept = entitled(scene.world, before, "name" in each ? each.name : undefined);
+    const kept = mustKeepAddresses(fixture.world, before, "name" in each ? each.name : undefined);
     await done;
-    await scene.world.settle(60_000);
-    const at = `after step ${index}, ${JSON.stringify(each)}: ${scene.state().join("; ")}`;
-    expect(findViolations(scene.world), at).toStrictEqual([]);
-    expect(chronicle.doubled, at).toStrictEqual([]);
-    expect(movedWithoutCause(scene, before, kept), at).toStrictEqual([]);
+    await fixture.world.settle(60_000);
+    const at = `after step ${index}, ${JSON.stringify(each)}: ${fixture.state().join("; ")}`;
+    expect(findViolations(fixture.world), at).toStrictEqual([]);
+    expect(recorder.duplicates, at).toStrictEqual([]);
+    expect(movedWithoutCause(fixture, before, kept), at).toStrictEqual([]);
     expect(
-      overtaken(scene.world, before, "name" in each ? each.name : undefined),
+      findOrderViolations(fixture.world, before, "name" in each ? each.name : undefined),
       at,
     ).toStrictEqual([]);
     expect(
-      { assigned: counted(scene, ["IPAllocated"]), problems: counted(scene, PROBLEMS) },
+      { assigned: counted(fixture, ["IPAllocated"]), problems: counted(fixture, PROBLEMS) },
       `events, ${at}`,
-    ).toStrictEqual(chronicle.expected);
+    ).toStrictEqual(recorder.expected);
     // For each changed object, a Service can start a grace period, lose its IP, and get another.
-    const busy = [...chronicle.patched].filter(([, patches]) => patches > 3 * changes);
+    const busy = [...recorder.patched].filter(([, patches]) => patches > 3 * changes);
     expect(busy, `patches, ${at}`).toStrictEqual([]);
   }
 }
 
 test("every step has a correct result, no needless move, and one event per change", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow),
+    fc.asyncProperty(fc.array(stepWithoutFaults, { minLength: 10, maxLength: 40 }), follow),
     histories(40),
   );
 });

@@ -68,8 +68,8 @@ test.each([
   ["removing Herald's annotation", "k"],
 ])("a tenant can't keep the port by %s until no write is left", async (_, key) => {
   const world = await sharedAddress();
-  for (let turn = 0; turn < 20; turn++) {
-    changeThief(world, {}, { [KEY]: turn % 2 === 0 ? key : "k" });
+  for (let index = 0; index < 20; index++) {
+    changeThief(world, {}, { [KEY]: index % 2 === 0 ? key : "k" });
     await world.settle(AT_ONCE_MS);
   }
   changeThief(world, PORT_80);

@@ -101,7 +101,7 @@ export class World {
 
   /** Lets `ms` milliseconds pass. */
   async settle(ms = 1000): Promise<void> {
-    for (let round = 0; round < 4; round++) await this.clock.advance(ms / 4);
+    for (let step = 0; step < 4; step++) await this.clock.advance(ms / 4);
   }
 
   /** Creates a pool or gives it a new spec, as the next generation. */

@@ -100,7 +100,7 @@ class ReporterFixture {
   }
 
   async pass(ms: number): Promise<void> {
-    for (let round = 0; round < 10; round += 1) await this.clock.advance(ms / 10);
+    for (let step = 0; step < 10; step += 1) await this.clock.advance(ms / 10);
   }
 
   /** "status reason: message" of the condition. */
@@ -339,8 +339,8 @@ describe("the condition metallb.io/Announced", () => {
     const { client } = await begin();
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await fixture.pass(2 * SETTLE_MS);
-    for (let round = 0; round * 5_000 <= MAX_DELAY_MS; round += 1) {
-      const connected = round % 2 === 0 ? 8 : 24;
+    for (let step = 0; step * 5_000 <= MAX_DELAY_MS; step += 1) {
+      const connected = step % 2 === 0 ? 8 : 24;
       const counts = { attempts: 32, connected, refused: 32 - connected };
       client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Partial", counts));
       await fixture.pass(5_000);

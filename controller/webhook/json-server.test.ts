@@ -68,7 +68,7 @@ interface Sent {
   readonly type?: string;
   readonly body?: string | Buffer;
   /** Waits so long between the headers and the body. */
-  readonly hold?: Promise<unknown>;
+  readonly sendBodyAfter?: Promise<unknown>;
 }
 
 async function send({
@@ -76,7 +76,7 @@ async function send({
   method = "POST",
   type = "application/json",
   body = "{}",
-  hold,
+  sendBodyAfter,
 }: Sent = {}): Promise<{ code: number; text: string }> {
   return new Promise((resolve, reject) => {
     const call = httpsRequest(
@@ -98,7 +98,7 @@ async function send({
     );
     call.on("error", reject);
     call.flushHeaders();
-    void (hold ?? Promise.resolve()).then(() => call.end(body));
+    void (sendBodyAfter ?? Promise.resolve()).then(() => call.end(body));
   });
 }
 
@@ -110,10 +110,10 @@ function postHeader(length: number): string {
 
 describe("the JSON server", () => {
   test("answers what a route says to what was sent", async () => {
-    await start({ "/double": async (body) => ({ doubled: 2 * (body as { n: number }).n }) });
+    await start({ "/double": async (body) => ({ duplicates: 2 * (body as { n: number }).n }) });
     expect(await send({ path: "/double?timeout=5s", body: '{"n":21}' })).toEqual({
       code: 200,
-      text: '{"doubled":42}',
+      text: '{"duplicates":42}',
     });
     expect(
       await send({ path: "/double", type: "application/json; charset=utf-8", body: '{"n":1}' }),

@@ -22,7 +22,7 @@ beforeAll(async () => {
   certificate = await issue("first");
 });
 
-class Scene {
+class Fixture {
   readonly clock = new FakeClock(Date.now());
   /** Of all processes that have started. */
   readonly pids: number[] = [];
@@ -94,79 +94,79 @@ function isRunning(pid: number): boolean {
 }
 
 test("stops an idle process, and starts one with the newest certificate on demand", async () => {
-  const scene = new Scene();
-  const port = await scene.open();
+  const fixture = new Fixture();
+  const port = await fixture.open();
   const [second, third] = await Promise.all([issue("second"), issue("third")]);
 
   port.setCertificate(second);
-  await scene.expectAnswer(second);
-  await scene.untilStopped();
+  await fixture.expectAnswer(second);
+  await fixture.untilStopped();
 
   port.setCertificate(third);
-  await Promise.all([1, 2, 3].map(() => scene.expectAnswer(third)));
-  await scene.untilStopped();
-  expect(scene.pids).toHaveLength(2);
-  expect(scene.errors).toEqual([]);
+  await Promise.all([1, 2, 3].map(() => fixture.expectAnswer(third)));
+  await fixture.untilStopped();
+  expect(fixture.pids).toHaveLength(2);
+  expect(fixture.errors).toEqual([]);
 });
 
 test("neither an open connection nor many short ones cause another start", async () => {
-  const scene = new Scene();
-  await scene.open();
+  const fixture = new Fixture();
+  await fixture.open();
 
-  const open = await scene.connect();
-  await scene.expectAnswer();
-  await scene.clock.advance(10 * IDLE_MS);
+  const open = await fixture.connect();
+  await fixture.expectAnswer();
+  await fixture.clock.advance(10 * IDLE_MS);
   open.destroy();
 
   for (let count = 0; count < 20; count++) {
-    await scene.expectAnswer();
-    await scene.clock.advance(IDLE_MS - 1);
+    await fixture.expectAnswer();
+    await fixture.clock.advance(IDLE_MS - 1);
   }
-  expect(scene.pids).toHaveLength(1);
+  expect(fixture.pids).toHaveLength(1);
 });
 
 test("keeps a process that was slow to start", async () => {
-  const scene = new Scene();
-  await scene.open(QUICK_START_MS + 1);
+  const fixture = new Fixture();
+  await fixture.open(QUICK_START_MS + 1);
   for (let count = 0; count < 3; count++) {
-    await scene.clock.advance(2 * IDLE_MS);
-    await scene.expectAnswer();
+    await fixture.clock.advance(2 * IDLE_MS);
+    await fixture.expectAnswer();
   }
-  expect(scene.pids).toHaveLength(1);
+  expect(fixture.pids).toHaveLength(1);
 });
 
 test("a process that keeps failing is started less and less often", async () => {
-  const scene = new Scene();
-  await scene.open();
+  const fixture = new Fixture();
+  await fixture.open();
   const { execPath } = process;
   onTestFinished(() => void (process.execPath = execPath));
   process.execPath = "/missing";
-  for (const pid of scene.pids) process.kill(pid, "SIGKILL");
-  await expect.poll(() => scene.errors).toEqual(["webhooksEnded"]);
+  for (const pid of fixture.pids) process.kill(pid, "SIGKILL");
+  await expect.poll(() => fixture.errors).toEqual(["webhooksEnded"]);
 
-  for (let step = 0; step < 100; step++) await scene.clock.advance(RESTART_MS);
-  expect(scene.errors.length).toBeGreaterThan(3);
-  expect(scene.errors.length).toBeLessThan(30);
+  for (let step = 0; step < 100; step++) await fixture.clock.advance(RESTART_MS);
+  expect(fixture.errors.length).toBeGreaterThan(3);
+  expect(fixture.errors.length).toBeLessThan(30);
 
   process.execPath = execPath;
-  await scene.clock.advance(100 * RESTART_MS);
-  await scene.expectAnswer();
+  await fixture.clock.advance(100 * RESTART_MS);
+  await fixture.expectAnswer();
 });
 
 test("after a crash, the newest connections wait, and don't hasten the restart", async () => {
-  const scene = new Scene();
-  await scene.open();
-  for (const pid of scene.pids) process.kill(pid, "SIGKILL");
-  await expect.poll(() => scene.errors).toEqual(["webhooksEnded"]);
+  const fixture = new Fixture();
+  await fixture.open();
+  for (const pid of fixture.pids) process.kill(pid, "SIGKILL");
+  await expect.poll(() => fixture.errors).toEqual(["webhooksEnded"]);
 
   const { connections } = WEBHOOK_LIMITS;
   const flood: Socket[] = [];
-  while (flood.length < connections + 16) flood.push(await scene.connect());
+  while (flood.length < connections + 16) flood.push(await fixture.connect());
   await expect.poll(() => flood.filter(({ closed }) => !closed)).toHaveLength(connections);
-  const answered = scene.expectAnswer();
-  expect(scene.pids).toHaveLength(1);
+  const answered = fixture.expectAnswer();
+  expect(fixture.pids).toHaveLength(1);
 
-  await scene.clock.advance(RESTART_MS);
+  await fixture.clock.advance(RESTART_MS);
   await answered;
-  expect(scene.pids).toHaveLength(2);
+  expect(fixture.pids).toHaveLength(2);
 });

@@ -86,7 +86,7 @@ test("the idle process runs for as long as the failurePolicy is Fail", async () 
   setPolicy("Fail");
   const { webhooks } = start({ client, log: { ...silentLogger, debug } });
   await expect.poll(() => webhooks.port).toBeDefined();
-  for (let round = 0; round < 10; round++) expect(await isStoppedWhenIdle()).toBe(false);
+  for (let step = 0; step < 10; step++) expect(await isStoppedWhenIdle()).toBe(false);
 
   setPolicy("Ignore");
   await expect.poll(isStoppedWhenIdle).toBe(true);

@@ -34,7 +34,7 @@ interface PoolSpec {
 /** What a Service requests. */
 interface IpRequest {
   readonly families: readonly string[];
-  readonly oneIsEnough: boolean;
+  readonly preferDualStack: boolean;
   readonly pool: string;
   /** "unreadable": the Service keeps its address, but gets none. */
   readonly addresses: readonly string[] | "unreadable";
@@ -53,24 +53,24 @@ export function findViolations(world: World): string[] {
  * Returns the Services that must keep the addresses that they showed `before`. If one of them can't
  * share its address with `subject`, the Service that just changed, then `subject` must move.
  */
-export function entitled(
+export function mustKeepAddresses(
   world: World,
   before: ReadonlyMap<string, readonly string[]>,
   subject: string | undefined,
 ): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
-  return new EndStateChecker(world).entitled(before, subject);
+  return new EndStateChecker(world).mustKeepAddresses(before, subject);
 }
 
 /**
  * Returns the Services that got an address although a Service that comes first still waits, and
  * could have it. Services that need two addresses don't count.
  */
-export function overtaken(
+export function findOrderViolations(
   world: World,
   before: ReadonlyMap<string, readonly string[]>,
   subject: string | undefined,
 ): string[] {
-  return new EndStateChecker(world).overtaken(before, subject);
+  return new EndStateChecker(world).findOrderViolations(before, subject);
 }
 
 class EndStateChecker {
@@ -98,7 +98,7 @@ class EndStateChecker {
     ];
   }
 
-  entitled(
+  mustKeepAddresses(
     before: ReadonlyMap<string, readonly string[]>,
     subject: string | undefined,
   ): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
@@ -121,17 +121,20 @@ class EndStateChecker {
     };
   }
 
-  overtaken(before: ReadonlyMap<string, readonly string[]>, subject: string | undefined): string[] {
+  findOrderViolations(
+    before: ReadonlyMap<string, readonly string[]>,
+    subject: string | undefined,
+  ): string[] {
     const waited = this.#services.filter(
       (service) =>
         isOurs(service) &&
         service.metadata.name !== subject &&
         before.get(service.metadata.name)?.length === 0,
     );
-    const hungry = waited.filter((service) => shownBy(service).length === 0);
-    const lucky = waited.filter((service) => shownBy(service).length === 1);
-    return lucky.flatMap((winner) =>
-      hungry
+    const stillWaiting = waited.filter((service) => shownBy(service).length === 0);
+    const served = waited.filter((service) => shownBy(service).length === 1);
+    return served.flatMap((winner) =>
+      stillWaiting
         .filter((loser) => comesBefore(loser, winner) && this.#couldHaveInstead(loser, winner))
         .map(
           (loser) =>
@@ -188,7 +191,7 @@ class EndStateChecker {
     const families = shown.map(familyOf);
     if (
       families.some((family) => !request.families.includes(family)) ||
-      (families.length < request.families.length && !request.oneIsEnough)
+      (families.length < request.families.length && !request.preferDualStack)
     ) {
       return false;
     }
@@ -240,13 +243,13 @@ class EndStateChecker {
           : [`shows nothing, and ${says} ${owner}`]),
       ];
     }
-    return this.#ofHolder(service, request, { shown, says, owner });
+    return this.#ofServiceWithAddresses(service, request, { shown, says, owner });
   }
 
   /** Possible reasons of a Service without an address. */
   #whyNone(
     service: Service,
-    { families, oneIsEnough, pool: named, addresses }: IpRequest,
+    { families, preferDualStack, pool: named, addresses }: IpRequest,
   ): string[] {
     if (addresses === "unreadable") return ["InvalidRequest"];
     if (addresses.length > 0) {
@@ -262,7 +265,7 @@ class EndStateChecker {
       return [
         "AddressInUse",
         "SharingConflict",
-        ...(addresses.length < families.length && !oneIsEnough
+        ...(addresses.length < families.length && !preferDualStack
           ? ["NoFreeAddress", "PoolHasNoSuchFamily"]
           : []),
       ];
@@ -276,14 +279,14 @@ class EndStateChecker {
     const has = ({ members }: CheckedPool, family: string): boolean =>
       members.some((address) => familyOf(address) === family);
     const suits = admitting.some((pool) =>
-      oneIsEnough
+      preferDualStack
         ? families.some((family) => has(pool, family))
         : families.every((family) => has(pool, family)),
     );
     return suits ? ["NoFreeAddress", "SharingConflict"] : ["PoolHasNoSuchFamily"];
   }
 
-  #ofHolder(
+  #ofServiceWithAddresses(
     service: Service,
     request: IpRequest,
     { shown, says, owner }: { shown: readonly string[]; says: string; owner: string | undefined },
@@ -298,7 +301,7 @@ class EndStateChecker {
       violations.push(`shows ${shown.join()} of ${pool.name}, which does not admit it`);
     }
     const families = new Set(shown.map(familyOf));
-    const enough = families.size === request.families.length || request.oneIsEnough;
+    const enough = families.size === request.families.length || request.preferDualStack;
     if (
       families.size !== shown.length ||
       !enough ||
@@ -361,11 +364,13 @@ class EndStateChecker {
         addresses.every((address) => members.includes(address)),
       );
       const open = request.families.filter((family) => !addresses.map(familyOf).includes(family));
-      const fits = addresses.every((address) => request.families.includes(familyOf(address)));
+      const hasRightFamilies = addresses.every((address) =>
+        request.families.includes(familyOf(address)),
+      );
       return (
-        fits &&
+        hasRightFamilies &&
         pool !== undefined &&
-        (request.oneIsEnough || open.every((family) => this.#usable(pool, family, service))) &&
+        (request.preferDualStack || open.every((family) => this.#usable(pool, family, service))) &&
         (request.pool === "" || request.pool === pool.name) &&
         this.#admits(pool, service) &&
         addresses.every((address) => this.#isOpen(address, service))
@@ -379,7 +384,7 @@ class EndStateChecker {
         return false;
       }
       const has = request.families.filter((family) => this.#usable(pool, family, service));
-      return has.length === request.families.length || (request.oneIsEnough && has.length > 0);
+      return has.length === request.families.length || (request.preferDualStack && has.length > 0);
     });
   }
 
@@ -466,7 +471,7 @@ function ipRequestOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): Ip
   const wanted = spec.loadBalancerIP === undefined ? listed : [spec.loadBalancerIP];
   return {
     families,
-    oneIsEnough: spec.ipFamilyPolicy === "PreferDualStack",
+    preferDualStack: spec.ipFamilyPolicy === "PreferDualStack",
     pool: asked(metadata, "address-pool"),
     addresses: readable && !both ? wanted : "unreadable",
   };

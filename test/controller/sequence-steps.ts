@@ -377,7 +377,7 @@ const faults = [
   {
     weight: 1,
     arbitrary: fc.record({
-      kind: fc.constant("hold" as const),
+      kind: fc.constant("delay" as const),
       verb: fc.constantFrom("watch" as const, "list" as const, "patch" as const, "change" as const),
       plural: fc.constantFrom("services", "services", "ipaddresspools", "namespaces"),
     }),
@@ -388,13 +388,13 @@ const faults = [
 ] as const;
 
 /** One event without failures. */
-export const calmStep = fc.oneof(...events);
+export const stepWithoutFaults = fc.oneof(...events);
 /** One event, a failure, or a pause. */
 export const step = fc.oneof(...events, ...faults);
 
 /** An event that matters for the announcement of the Services a, b, and c. */
 const announcementStep = fc.oneof(
-  { weight: 3, arbitrary: calmStep },
+  { weight: 3, arbitrary: stepWithoutFaults },
   {
     weight: 4,
     arbitrary: fc.record({

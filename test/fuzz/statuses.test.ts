@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { herald } from "../../cli/command-fake.ts";
+import { ActivePeriod } from "../../controller/active-period.ts";
 import { Cluster } from "../../controller/down-nodes/cluster-fake.ts";
-import { Term } from "../../controller/term.ts";
 import { ANNOUNCED } from "../../lib/config/service-conditions.ts";
 import {
   endpoints,
@@ -145,7 +145,7 @@ test("the controller keeps working, and forgets the statuses when they are gone"
     const errors: unknown[] = [];
     const log = { ...silentLogger, error: (...line: unknown[]) => void errors.push(line) };
     for (const entry of entriesOf(CLUSTER)) client.put(...entry);
-    const term = new Term({
+    const activePeriod = new ActivePeriod({
       client: Object.assign(client, { close() {} }),
       clock,
       log,
@@ -156,7 +156,7 @@ test("the controller keeps working, and forgets the statuses when they are gone"
       lbClass: undefined,
       podName: undefined,
     });
-    void term.start();
+    void activePeriod.start();
     const stopMarking = cluster.start({ log });
     const outcome = async (): Promise<unknown> => {
       await clock.advance(60_000);
@@ -171,7 +171,7 @@ test("the controller keeps working, and forgets the statuses when they are gone"
     await outcome();
     for (const [type, { metadata }] of entriesOf(statuses)) client.remove(type, metadata);
     expect(await outcome()).toEqual(before);
-    await Promise.all([term.finish(), stopMarking()]);
+    await Promise.all([activePeriod.finish(), stopMarking()]);
   });
   await fc.assert(recovers, RUNS);
 });

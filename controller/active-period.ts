@@ -8,7 +8,7 @@ import { Controller, type ControllerOptions } from "./assignment/controller.ts";
 import { Layer2Addresses } from "./installation/layer2-addresses.ts";
 import { AnnouncedReporter } from "./status/announced-reporter.ts";
 
-export interface TermOptions extends ControllerOptions {
+export interface ActivePeriodOptions extends ControllerOptions {
   /** A client that nothing else uses. The term closes it. */
   readonly client: KubeClient & { close(): void };
   /** The IP ranges of the Helm value with this name, if it's set. */
@@ -16,13 +16,13 @@ export interface TermOptions extends ControllerOptions {
 }
 
 /** The time from acquiring the Lease to losing or releasing it. */
-export class Term {
-  readonly #client: TermOptions["client"];
+export class ActivePeriod {
+  readonly #client: ActivePeriodOptions["client"];
   readonly #controller: Controller;
   readonly #reporter: AnnouncedReporter;
   readonly #layer2Addresses: Layer2Addresses | undefined;
 
-  constructor(options: TermOptions) {
+  constructor(options: ActivePeriodOptions) {
     const controller = new Controller(options);
     this.#client = options.client;
     this.#controller = controller;

@@ -8,7 +8,7 @@ import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 const ANY_TESTER = "Another node";
 
 /** What the condition metallb.io/Announced needs of a ServiceL2Status. Pure. */
-export function stripLeader({ metadata, status }: CustomResource): CustomResource {
+export function stripL2Status({ metadata, status }: CustomResource): CustomResource {
   const { name, namespace = "", uid = "", resourceVersion = "" } = metadata;
   const { serviceNamespace, serviceName, node, since, test } = fieldsOf(status);
   const fields = fieldsOf(test);

@@ -1,7 +1,7 @@
 /** A cluster for tests with sequences of steps. */
 
 import type { Controller } from "../../controller/assignment/controller.ts";
-import { LateClient } from "../../controller/scenarios/late-client-fake.ts";
+import { DelayingClient } from "../../controller/scenarios/delaying-client-fake.ts";
 import { ANNOTATION, CONDITION, NAMESPACE, World } from "../../controller/scenarios/world-fake.ts";
 import { AnnouncedReporter } from "../../controller/status/announced-reporter.ts";
 import { KubeError, type ObjectName, type PatchOptions } from "../../lib/kube/client.ts";
@@ -45,7 +45,7 @@ const STACKS: Readonly<Record<Shape["stack"], Partial<Service["spec"]>>> = {
 };
 
 /** The API server for one controller. It can be slow, and doesn't answer a killed controller. */
-class SceneClient extends LateClient {
+class KillableClient extends DelayingClient {
   isDead = false;
 
   override async patch<T extends KubeObject>(
@@ -66,7 +66,7 @@ class SceneClient extends LateClient {
 export class SequenceCluster {
   readonly world = new World();
   readonly #shapes = new Map<string, Shape>();
-  #client: SceneClient | undefined;
+  #client: KillableClient | undefined;
   #parts: (Controller | AnnouncedReporter)[] = [];
   readonly #hasReporter: boolean;
   readonly #resyncs = new Set<() => void>();
@@ -86,15 +86,15 @@ export class SequenceCluster {
 
   /** A cluster with the pool "p", and a controller that leads. */
   static async begin({ hasReporter = false } = {}): Promise<SequenceCluster> {
-    const scene = new SequenceCluster(hasReporter);
-    scene.world.pool("p", [...(LAYOUTS["p"]?.[0] ?? [])]);
-    await scene.takeOver();
-    return scene;
+    const fixture = new SequenceCluster(hasReporter);
+    fixture.world.pool("p", [...(LAYOUTS["p"]?.[0] ?? [])]);
+    await fixture.takeOver();
+    return fixture;
   }
 
   /** Starts a controller that leads. */
   async takeOver(): Promise<void> {
-    this.#client = new SceneClient(this.world.client);
+    this.#client = new KillableClient(this.world.client);
     this.#client.onPatched = ({ name }, plural, before) =>
       plural === "services" ? this.onPatched(name, before as Service) : undefined;
     const controller = this.world.start({ client: this.#client });
@@ -123,8 +123,8 @@ export class SequenceCluster {
 
   /** Ends all faults, and lets all timers run out. */
   async finish(): Promise<void> {
-    this.calm();
-    this.mendPools();
+    this.endDelays();
+    this.dropOverlappingPools();
     // A controller that has seen no pool yet waits for ten minutes.
     await this.world.settle(this.world.client.peekAll(ipAddressPools).length ? 120_000 : 720_000);
   }
@@ -142,7 +142,7 @@ export class SequenceCluster {
 
   /** Stops the controller cleanly, and starts another. */
   async restart(): Promise<void> {
-    this.calm();
+    this.endDelays();
     const stopped = Promise.all(this.#parts.map((part) => part.stop()));
     // The reporter may be waiting for a pause in address assignment.
     if (this.#hasReporter) await this.world.clock.advance(1_000);
@@ -155,13 +155,13 @@ export class SequenceCluster {
     if (this.#client !== undefined) this.#client.isDead = true;
     // A dead process doesn't end its work, so this never resolves if a patch is on its way.
     for (const part of this.#parts) void part.stop();
-    this.calm();
+    this.endDelays();
     await this.world.settle(100);
     await this.takeOver();
   }
 
   /** Ends all delays. */
-  calm(): void {
+  endDelays(): void {
     this.#client?.release();
     if (this.#client !== undefined) this.#client.answersToLose = 0;
   }
@@ -222,8 +222,8 @@ export class SequenceCluster {
             : new KubeError({ code: 0, reason: "Unreachable", message: "injected" });
         this.#client.answersToLose = each.times;
         return;
-      case "hold":
-        return this.#client?.hold(each.verb, each.plural);
+      case "delay":
+        return this.#client?.delay(each.verb, each.plural);
       case "release":
         return this.#client?.release();
       case "relist":
@@ -244,7 +244,7 @@ export class SequenceCluster {
   }
 
   /** Deletes the later ones by name of pools that overlap. Returns how many it deleted. */
-  mendPools(): number {
+  dropOverlappingPools(): number {
     const before = this.world.client.peekAll(ipAddressPools).length;
     const taken = new Set<string>();
     for (const {

@@ -14,7 +14,7 @@ import { type KubeObject, type ResourceType, services } from "../../lib/kube/obj
 import type { World } from "./world-fake.ts";
 
 /** Holds back what `hold` names until `release`; everything else passes at once. */
-export class LateClient implements KubeClient {
+export class DelayingClient implements KubeClient {
   readonly #inner: FakeKubeClient;
   readonly get: KubeClient["get"];
   readonly create: KubeClient["create"];
@@ -27,7 +27,7 @@ export class LateClient implements KubeClient {
   lostAnswer = new KubeError({ code: 0, reason: "Unreachable", message: "the answer got lost" });
   /** Number of answers to patches of Services that will get lost. The patches take effect. */
   answersToLose = 0;
-  readonly #held = new Set<string>();
+  readonly #delayed = new Set<string>();
   #release: (() => void)[] = [];
 
   constructor(inner: FakeKubeClient) {
@@ -42,13 +42,13 @@ export class LateClient implements KubeClient {
    * Delays events, or answers to lists or patches, of this kind. With "change", patches wait in the
    * API server before they take effect.
    */
-  hold(verb: "watch" | "list" | "patch" | "change", plural = "services"): void {
-    this.#held.add(`${verb} ${plural}`);
+  delay(verb: "watch" | "list" | "patch" | "change", plural = "services"): void {
+    this.#delayed.add(`${verb} ${plural}`);
   }
 
   /** Ends all delays. */
   release(): void {
-    this.#held.clear();
+    this.#delayed.clear();
     for (const release of this.#release.splice(0)) release();
   }
 
@@ -87,13 +87,13 @@ export class LateClient implements KubeClient {
   }
 
   async #wait(what: string): Promise<void> {
-    if (this.#held.has(what)) await new Promise<void>((resolve) => this.#release.push(resolve));
+    if (this.#delayed.has(what)) await new Promise<void>((resolve) => this.#release.push(resolve));
   }
 }
 
 /** A late client that records each moment at which two Services have the same address. */
-export class WatchfulClient extends LateClient {
-  readonly doubled: string[] = [];
+export class DuplicateDetectingClient extends DelayingClient {
+  readonly duplicates: string[] = [];
 
   constructor(world: World) {
     super(world.client);
@@ -101,7 +101,7 @@ export class WatchfulClient extends LateClient {
       const shown = world.client
         .peekAll(services)
         .flatMap(({ status }) => (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip));
-      if (new Set(shown).size < shown.length) this.doubled.push(shown.join(","));
+      if (new Set(shown).size < shown.length) this.duplicates.push(shown.join(","));
     };
   }
 }

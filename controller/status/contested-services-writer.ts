@@ -17,7 +17,7 @@ const KEY = "contested";
 /** Reports within this time become one write (milliseconds). */
 const GATHER_MS = 1_000;
 
-export interface ContestedWriterOptions {
+export interface ContestedServicesWriterOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly random: Random;
@@ -26,12 +26,12 @@ export interface ContestedWriterOptions {
   readonly namespace: string;
 }
 
-export class ContestedWriter {
-  readonly #options: ContestedWriterOptions;
+export class ContestedServicesWriter {
+  readonly #options: ContestedServicesWriterOptions;
   readonly #queue: WorkQueue;
   #contested: readonly ContestedService[] = [];
 
-  constructor(options: ContestedWriterOptions) {
+  constructor(options: ContestedServicesWriterOptions) {
     this.#options = options;
     this.#queue = new WorkQueue({ ...options, name: "contestedServices" });
     this.#queue.run(() => this.#write());

@@ -1,12 +1,12 @@
 /** Which Services are on each address. Keeps the counters of the pools up to date. */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { PoolSet } from "./pool-set.ts";
-import { Occupants, type SharingConflict, type SharingTerms } from "./sharing.ts";
+import { ServicesOnAddress, type SharingConflict, type SharingConfig } from "./sharing.ts";
 
-export class Occupancy {
+export class AddressUsage {
   #pools = new PoolSet(new Map());
   /** By address. To save memory, a Service that doesn't share is stored as its name. */
-  readonly #occupants = new Map<string, string | Occupants>();
+  readonly #byAddress = new Map<string, string | ServicesOnAddress>();
   /** The shared addresses, by sharing key and then by their text. */
   readonly #shared = new Map<string, Map<string, IpAddress>>();
   readonly #onChange: (address: IpAddress) => void;
@@ -21,25 +21,25 @@ export class Occupancy {
    */
   setPools(pools: PoolSet): void {
     this.#pools = pools;
-    for (const address of this.#occupants.keys()) this.#countIn(parseIpAddress(address));
+    for (const address of this.#byAddress.keys()) this.#countIn(parseIpAddress(address));
   }
 
   isInUse(address: IpAddress): boolean {
-    return this.#occupants.has(formatIpAddress(address));
+    return this.#byAddress.has(formatIpAddress(address));
   }
 
   /** The Services on the address. To modify them, use `change`. */
-  on(address: IpAddress): Occupants {
-    const known = this.#occupants.get(formatIpAddress(address));
-    if (known instanceof Occupants) return known;
-    const occupants = new Occupants();
-    if (known !== undefined) occupants.hold(known, undefined);
-    return occupants;
+  on(address: IpAddress): ServicesOnAddress {
+    const known = this.#byAddress.get(formatIpAddress(address));
+    if (known instanceof ServicesOnAddress) return known;
+    const services = new ServicesOnAddress();
+    if (known !== undefined) services.assign(known, undefined);
+    return services;
   }
 
   /** The addresses that are shared with the key of these terms. */
-  sharedWith(terms: SharingTerms | undefined): IpAddress[] {
-    const shared = terms === undefined ? undefined : this.#shared.get(terms.key);
+  sharedWith(sharing: SharingConfig | undefined): IpAddress[] {
+    const shared = sharing === undefined ? undefined : this.#shared.get(sharing.key);
     return shared === undefined ? [] : [...shared.values()];
   }
 
@@ -50,28 +50,30 @@ export class Occupancy {
   conflict(
     address: IpAddress,
     service: string,
-    terms: SharingTerms | undefined,
+    sharing: SharingConfig | undefined,
     mode: "join" | "stay",
   ): SharingConflict | undefined {
-    const occupants = this.on(address);
-    if (mode === "join" && occupants.isLeftByOthers(service)) return { kind: "exclusive" };
-    const conflict = occupants.conflict(service, terms);
-    if (conflict !== undefined || mode === "stay" || occupants.isHeldBy(service)) return conflict;
+    const services = this.on(address);
+    if (mode === "join" && services.hasOtherReleasing(service)) return { kind: "exclusive" };
+    const conflict = services.conflict(service, sharing);
+    if (conflict !== undefined || mode === "stay" || services.isAllocatedTo(service)) {
+      return conflict;
+    }
     // Automatic assignment never mixes backends, but a Service stays if another one asks for it.
-    const mixes = terms?.isRequested === false && occupants.hasOtherBackend(terms.backend);
+    const mixes = sharing?.isRequested === false && services.hasOtherBackend(sharing.backend);
     return mixes ? { kind: "backend" } : undefined;
   }
 
   /** Changes the Services on the address. */
-  change(address: IpAddress, edit: (occupants: Occupants) => void): void {
+  change(address: IpAddress, edit: (services: ServicesOnAddress) => void): void {
     const text = formatIpAddress(address);
-    const occupants = this.on(address);
-    const { key: keyBefore, size: sizeBefore } = occupants;
-    edit(occupants);
+    const services = this.on(address);
+    const { key: keyBefore, size: sizeBefore } = services;
+    edit(services);
     this.#onChange(address);
-    const { key, size } = occupants;
-    if (size > 0) this.#occupants.set(text, occupants.soleOwner ?? occupants);
-    else this.#occupants.delete(text);
+    const { key, size } = services;
+    if (size > 0) this.#byAddress.set(text, services.soleOwner ?? services);
+    else this.#byAddress.delete(text);
     if (sizeBefore === 0 && size > 0) this.#countIn(address);
     if (sizeBefore > 0 && size === 0) this.#pools.rangeOf(address)?.free(address.value);
     if (key === keyBefore) return;

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { silentLogger } from "../lib/runtime/log.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
-import { LateClient } from "./scenarios/late-client-fake.ts";
+import { ActivePeriod } from "./active-period.ts";
+import { DelayingClient } from "./scenarios/delaying-client-fake.ts";
 import { NAMESPACE, World } from "./scenarios/world-fake.ts";
-import { Term } from "./term.ts";
 
 /** A term of one process, whose metrics are the world's. */
-function newTerm(world: World, close = (): void => {}): Term {
-  return new Term({
-    client: Object.assign(new LateClient(world.client), { close }),
+function newPeriod(world: World, close = (): void => {}): ActivePeriod {
+  return new ActivePeriod({
+    client: Object.assign(new DelayingClient(world.client), { close }),
     clock: world.clock,
     random: seededRandom(1),
     log: silentLogger,
@@ -29,7 +29,7 @@ test("a replica that lost the Lease does nothing, and later starts afresh", asyn
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
   let isClosed = false;
-  const first = newTerm(world, () => (isClosed = true));
+  const first = newPeriod(world, () => (isClosed = true));
   void first.start();
   await world.settle();
   expect(await inUse()).toBe("1");
@@ -43,16 +43,16 @@ test("a replica that lost the Lease does nothing, and later starts afresh", asyn
   expect(world.client.calls).toHaveLength(calls);
   expect([world.client.openWatches, world.clock.timers, await inUse()]).toEqual([0, 0, undefined]);
 
-  void newTerm(world).start();
+  void newPeriod(world).start();
   await world.settle();
   expect([world.ip("waits"), await inUse()]).toEqual(["10.0.0.3", "3"]);
 });
 
 test("a term that ends before it starts reads nothing", async () => {
   const world = new World();
-  const term = newTerm(world);
-  term.abort();
-  void term.start();
+  const activePeriod = newPeriod(world);
+  activePeriod.abort();
+  void activePeriod.start();
   await world.settle();
   expect(world.client.calls).toEqual([]);
 });

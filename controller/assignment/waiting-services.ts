@@ -7,7 +7,7 @@
  */
 import type { Turns } from "../../lib/runtime/turns.ts";
 
-export interface WaitingLineOptions {
+export interface WaitingServicesOptions {
   readonly turns: Turns;
   /** Returns the keys in serving order. */
   readonly sort: (keys: readonly string[]) => readonly string[];
@@ -15,39 +15,39 @@ export interface WaitingLineOptions {
   readonly serve: (key: string) => void;
 }
 
-export class WaitingLine {
+export class WaitingServices {
   readonly keys = new Set<string>();
-  readonly #options: WaitingLineOptions;
+  readonly #options: WaitingServicesOptions;
   /** Whether there was an opening since the last round began, and a round is planned for it. */
-  #opening: "none" | "noted" | "planned" = "none";
+  #nextPass: "none" | "requested" | "planned" = "none";
   /** The last round, until it ends. */
-  #round: Promise<void> | undefined;
+  #lastPass: Promise<void> | undefined;
 
-  constructor(options: WaitingLineOptions) {
+  constructor(options: WaitingServicesOptions) {
     this.#options = options;
   }
 
   /** Call it when an IP or a port may have become available. */
-  noteOpening(): void {
-    if (this.keys.size > 0 && this.#opening === "none") this.#opening = "noted";
+  requestPass(): void {
+    if (this.keys.size > 0 && this.#nextPass === "none") this.#nextPass = "requested";
   }
 
   /** Resolves when all have had a turn since the last opening. Undefined if they have already. */
   serve(): Promise<void> | undefined {
-    if (this.#opening === "noted") {
-      this.#opening = "planned";
-      const round = this.#runAfter(this.#round).finally(() => {
-        if (this.#round === round) this.#round = undefined;
+    if (this.#nextPass === "requested") {
+      this.#nextPass = "planned";
+      const pass = this.#runAfter(this.#lastPass).finally(() => {
+        if (this.#lastPass === pass) this.#lastPass = undefined;
       });
-      this.#round = round;
+      this.#lastPass = pass;
     }
-    return this.#round;
+    return this.#lastPass;
   }
 
   async #runAfter(former: Promise<void> | undefined): Promise<void> {
     const { turns, sort, serve } = this.#options;
     await former;
-    this.#opening = "none";
+    this.#nextPass = "none";
     for (const key of sort([...this.keys])) {
       while (turns.pause !== undefined) await turns.pause;
       if (this.keys.has(key)) turns.run(() => serve(key));
