@@ -12,9 +12,9 @@ export function comparisonTable(figures: readonly Figure[]): string {
   const rows = [...Map.groupBy(figures, (figure) => figure.case)].map(([title, ofCase]) => {
     const find = (name: string): Figure | undefined => ofCase.find(({ metric }) => metric === name);
     const [herald, metalLb] = [find("Herald"), find("MetalLB")];
-    const verdict = herald && metalLb ? shorterOutage(herald, metalLb) : "";
+    const winner = herald && metalLb ? shorterOutage(herald, metalLb) : "";
     const cuts = [find("Herald, cuts"), find("MetalLB, cuts")];
-    const outages = [cell(herald), cell(metalLb), verdict, runsOf([herald, metalLb])];
+    const outages = [cell(herald), cell(metalLb), winner, runsOf([herald, metalLb])];
     const cells = [title, ...outages, ...cuts.map((each) => each?.value), runsOf(cuts)];
     return `| ${cells.join(" | ")} |`;
   });

@@ -17,7 +17,7 @@ export class Samples {
   }
 
   /** All values of that name. */
-  of(name: string): number[] {
+  valuesOf(name: string): number[] {
     return this.#values.flatMap((values) => values[name] ?? []);
   }
 
@@ -51,7 +51,7 @@ export class Samples {
       readonly goals?: Readonly<Record<string, string>>;
     },
   ): void {
-    const values = this.of(name);
+    const values = this.valuesOf(name);
     for (const [metric, part] of [
       ["p50", 0.5],
       ["p95", 0.95],

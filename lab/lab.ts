@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Cluster } from "./cluster/cluster.ts";
-import { getArgv } from "./cluster/control-plane.ts";
+import { apiGetArgv } from "./cluster/control-plane.ts";
 import {
   type HeraldOptions,
   CRD_FOLDER,
@@ -12,7 +12,7 @@ import {
   heraldWorkloads,
   writeExcludedInterfaces,
 } from "./cluster/herald-workloads.ts";
-import { UPSTREAM_HOST, hostsOf, nodeNames } from "./cluster/hosts.ts";
+import { CLIENT_HOST, hostsOf, nodeNames } from "./cluster/hosts.ts";
 import { nsenterArgv } from "./cluster/processes.ts";
 import type { PodNetwork } from "./cluster/state.ts";
 import type { BackendAnswer } from "./kubelet/backend-server.ts";
@@ -54,7 +54,7 @@ export interface CommandOptions {
 export interface LabOptions {
   readonly name?: string;
   readonly nodes?: number;
-  readonly stays?: boolean;
+  readonly persistent?: boolean;
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
   /** More flags for kube-apiserver. */
@@ -97,7 +97,7 @@ export class Lab {
   static async up(options: LabOptions = {}): Promise<Lab> {
     const lab = new Lab(
       await Cluster.create(options.name ?? "lab", options.nodes ?? 3, {
-        stays: options.stays ?? false,
+        persistent: options.persistent ?? false,
         nodeGraceSeconds: options.nodeGraceSeconds,
         apiServerArgs: options.apiServerArgs ?? [],
         podNetwork: options.podNetwork,
@@ -190,7 +190,10 @@ export class Lab {
    * @throws Error when the request fails.
    */
   async read(path: string): Promise<unknown> {
-    const { code, stdout, stderr } = await this.exec("control", getArgv(this.cluster.folder, path));
+    const { code, stdout, stderr } = await this.exec(
+      "control",
+      apiGetArgv(this.cluster.folder, path),
+    );
     if (code !== 0) throw new Error(`GET ${path}: ${stderr.trim()} ${stdout}`);
     return JSON.parse(stdout);
   }
@@ -258,13 +261,13 @@ export class Lab {
    * @param filter in tcpdump's syntax.
    * @returns when tcpdump is ready. `stop` returns one line of text per frame.
    */
-  async capture(host: string, filter: string, card?: string): Promise<Capture> {
+  async capture(host: string, filter: string, device?: string): Promise<Capture> {
     const capture = await startCapture({
       namespace: this.namespace(host),
       host,
       filter,
       folder: this.cluster.folder.captures,
-      ...(card === undefined ? {} : { card }),
+      ...(device === undefined ? {} : { device }),
     });
     this.#captures.push(capture);
     return capture;
@@ -517,7 +520,7 @@ export class Lab {
 }
 
 /** The host outside of the cluster that tests use as a client. */
-export const CLIENT = UPSTREAM_HOST;
+export const CLIENT = CLIENT_HOST;
 
 /** Runs nsenter with these arguments. An error of the command is a result, not an exception. */
 function runCommand(argv: readonly string[], options: CommandOptions): Promise<CommandResult> {

@@ -7,7 +7,7 @@
  * longer.
  */
 import assert from "node:assert/strict";
-import { leadingController } from "../../lab/cluster/herald-processes.ts";
+import { activeController } from "../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../lab/eventually.ts";
 import { Traffic } from "../../lab/observers/traffic.ts";
 import { BUDGET, expectMembers } from "../../test/kind/clients.ts";
@@ -130,7 +130,7 @@ async function measure(
 async function prepareHerald(role: Role): Promise<string> {
   await expectMembers(lab);
   const manager = await activeControllerManager(lab);
-  const active = (await leadingController(lab))?.node;
+  const active = (await activeController(lab))?.node;
   const others = lab.nodes.filter((node) => node !== manager);
   const victim = role.hasManager ? manager : (others.find((node) => node === active) ?? others[0]);
   assert.ok(victim !== undefined);

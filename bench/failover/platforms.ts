@@ -207,7 +207,7 @@ function printResults(): void {
 /** Prints the median and the maximum of each family. The median shouldn't exceed the baseline's. */
 function printGaps(samples: Samples, baseline: Samples | undefined): void {
   for (const family of FAMILIES) {
-    const limit = quantile(baseline?.of(family) ?? [], 0.5) + TOLERANCE_MS;
+    const limit = quantile(baseline?.valuesOf(family) ?? [], 0.5) + TOLERANCE_MS;
     const p50 = baseline === undefined ? "to compare" : `< ${Math.round(limit)} ms`;
     samples.printQuantiles(family, { what: family, unit: "ms", goals: { p50 } });
   }

@@ -13,7 +13,7 @@ import { HERALD, METALLB_DEFAULT, METALLB_WITHOUT_FRR } from "./cases.ts";
 export type Component = "controller" | "speaker";
 
 /** Changes to `entryPoint`, the command that runs a pod. */
-export interface Launch {
+export interface LaunchOptions {
   /** The name of the program, if the container's arguments don't start with it. */
   readonly program?: string;
   readonly args: readonly string[];
@@ -26,7 +26,7 @@ export interface Product {
   readonly chart: string;
   /** The differences from the chart's defaults, as options of Helm. */
   readonly values: readonly string[];
-  launch(lab: Lab, component: Component, node: string): Launch;
+  launch(lab: Lab, component: Component, node: string): LaunchOptions;
   /** Writes the files of volumes, as a kubelet would. */
   mount?(lab: Lab): Promise<void>;
 }

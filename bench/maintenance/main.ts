@@ -115,8 +115,8 @@ async function measure(name: string, goal: string, work: () => Promise<void>): P
 }
 
 async function updateTwice(): Promise<void> {
-  for (const round of [1, 2]) {
-    note(`rolling update ${round}`);
+  for (const update of [1, 2]) {
+    note(`rolling update ${update}`);
     await lab.kubectl(["rollout", "restart", workload]);
     await rolledOut(lab, workload);
     await eventually(

@@ -1,6 +1,6 @@
 /** A client outside of the cluster that asks for VIPs until each has answered. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Host, UPSTREAM_HOST } from "../../lab/cluster/hosts.ts";
+import { type Host, CLIENT_HOST } from "../../lab/cluster/hosts.ts";
 import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
@@ -32,13 +32,13 @@ const UNICAST_ONLY = [
  * @throws Error after ten minutes
  */
 export async function untilAllAnswer(testbed: Testbed, vips: readonly string[]): Promise<number> {
-  const socket = openSocket(testbed.namespace(UPSTREAM_HOST));
+  const socket = openSocket(testbed.namespace(CLIENT_HOST));
   const silent = new Set(vips);
   const deadline = Date.now() + TIMEOUT_MS;
   try {
     while (silent.size > 0) {
       if (Date.now() > deadline) throw new Error(`${silent.size} VIPs don't answer`);
-      await askSome(socket, testbed.host(UPSTREAM_HOST), silent);
+      await askSome(socket, testbed.host(CLIENT_HOST), silent);
     }
     return Date.now();
   } finally {

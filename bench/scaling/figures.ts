@@ -30,7 +30,7 @@ export const QUANTITIES = {
 export type Quantity = keyof typeof QUANTITIES;
 
 /** Identifies a measured value. */
-export interface Key {
+export interface FigureKey {
   readonly product: Product;
   /** The number of LoadBalancer Services. */
   readonly size: number;
@@ -38,7 +38,7 @@ export interface Key {
   readonly quantity: Quantity;
 }
 
-export function figureOf(key: Key, value: number): Figure {
+export function figureOf(key: FigureKey, value: number): Figure {
   return {
     bench: "scaling",
     case: `${key.product}, ${key.size} Services`,
@@ -49,7 +49,7 @@ export function figureOf(key: Key, value: number): Figure {
 }
 
 /** Undefined if it wasn't measured. */
-export function valueOf(figures: readonly Figure[], key: Key): number | undefined {
+export function valueOf(figures: readonly Figure[], key: FigureKey): number | undefined {
   const wanted = figureOf(key, 0);
   return figures.find((each) => each.case === wanted.case && each.metric === wanted.metric)?.value;
 }

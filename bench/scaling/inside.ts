@@ -2,7 +2,7 @@
 import { labFolder, readState } from "../../lab/cluster/state.ts";
 import { printFigure } from "../figure.ts";
 import { listOption } from "../options.ts";
-import { figureOf, type Key, type Product, PRODUCTS } from "./figures.ts";
+import { figureOf, type FigureKey, type Product, PRODUCTS } from "./figures.ts";
 import { Testbed } from "./testbed.ts";
 import { Trial } from "./trial.ts";
 import {
@@ -11,7 +11,7 @@ import {
   createPool,
   createServices,
   existingServices,
-  type Group,
+  type ServiceGroup,
   NEW_SERVICES,
 } from "./workload.ts";
 
@@ -41,7 +41,7 @@ for (const [index, size] of sizes.entries()) {
   if (size === PLAIN_SIZE) await measurePlainProgram(services);
 }
 
-async function measure(product: Product, services: Group): Promise<void> {
+async function measure(product: Product, services: ServiceGroup): Promise<void> {
   const size = services.count;
   console.log(`starting ${product}`);
   await testbed.restore();
@@ -56,7 +56,7 @@ async function measure(product: Product, services: Group): Promise<void> {
   await trial.stop();
 }
 
-async function measurePlainProgram(services: Group): Promise<void> {
+async function measurePlainProgram(services: ServiceGroup): Promise<void> {
   await testbed.restore();
   const begin = performance.now();
   await assignPlainly(testbed, services);
@@ -65,6 +65,6 @@ async function measurePlainProgram(services: Group): Promise<void> {
   report({ product: "Herald", size, role: "controller", quantity: "assignedPlainly" }, seconds);
 }
 
-function report(key: Key, value: number): void {
+function report(key: FigureKey, value: number): void {
   printFigure(figureOf(key, value));
 }

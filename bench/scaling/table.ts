@@ -1,7 +1,7 @@
 /** The results in Markdown. Pure. */
 import type { Figure } from "../figure.ts";
 import {
-  type Key,
+  type FigureKey,
   QUANTITIES,
   type Quantity,
   PRODUCTS,
@@ -52,7 +52,7 @@ function roleTable(figures: readonly Figure[], role: Role): string {
 }
 
 /** Empty if nothing was measured. */
-function cellOf(figures: readonly Figure[], key: Omit<Key, "product">): string {
+function cellOf(figures: readonly Figure[], key: Omit<FigureKey, "product">): string {
   const values = PRODUCTS.map((product) => valueOf(figures, { ...key, product }));
   if (values.every((value) => value === undefined)) return "";
   return values.map((value) => (value === undefined ? "-" : round(value))).join(" / ");

@@ -15,7 +15,7 @@ import { Program } from "./programs.ts";
 import type { Testbed } from "./testbed.ts";
 import {
   createServices,
-  type Group,
+  type ServiceGroup,
   INTERNAL_SERVICES,
   NEW_SERVICES,
   replacePods,
@@ -34,14 +34,14 @@ export type Report = (role: Role, quantity: Quantity, value: number) => void;
 
 export class Trial {
   readonly #testbed: Testbed;
-  readonly #services: Group;
+  readonly #services: ServiceGroup;
   readonly #report: Report;
   readonly #controller: Program;
   readonly #standbys: readonly Program[];
   readonly #speakers: readonly Program[];
   readonly #running = new Set<Program>();
 
-  constructor(testbed: Testbed, product: Product, services: Group, report: Report) {
+  constructor(testbed: Testbed, product: Product, services: ServiceGroup, report: Report) {
     this.#testbed = testbed;
     this.#services = services;
     this.#report = report;
@@ -76,7 +76,7 @@ export class Trial {
 
   /** Replaces pods. The results include what the programs use while idle. */
   async churn(): Promise<void> {
-    const replaceIn = (group: Group) => async (): Promise<void> => {
+    const replaceIn = (group: ServiceGroup) => async (): Promise<void> => {
       await replacePods(this.#testbed, group, CHANGES);
       await this.#untilCpuQuiet();
     };
@@ -132,7 +132,7 @@ export class Trial {
   }
 
   /** Returns when the last Service got its first status, in milliseconds since the epoch. */
-  #untilAssigned(group: Group, since: number): Promise<number> {
+  #untilAssigned(group: ServiceGroup, since: number): Promise<number> {
     const lastAssignment = async (): Promise<number | undefined> => {
       this.#controller.expectRunning();
       const assigned = new Set<string>();

@@ -15,7 +15,7 @@ const IN_FLIGHT = 16;
 const CHANGES_PER_SECOND = 100;
 
 /** Services that are created together. */
-export interface Group {
+export interface ServiceGroup {
   /** The start of their names, and the name of their pool. */
   readonly name: string;
   readonly count: number;
@@ -25,18 +25,18 @@ export interface Group {
 }
 
 /** The Services that exist before the load balancer starts. */
-export function existingServices(count: number): Group {
+export function existingServices(count: number): ServiceGroup {
   return { name: "shop", count, type: "LoadBalancer", firstSubnet: 136 };
 }
 
-export const NEW_SERVICES: Group = {
+export const NEW_SERVICES: ServiceGroup = {
   name: "new",
   count: 1000,
   type: "LoadBalancer",
   firstSubnet: 128,
 };
 
-export const INTERNAL_SERVICES: Group = {
+export const INTERNAL_SERVICES: ServiceGroup = {
   name: "internal",
   count: 100,
   type: "ClusterIP",
@@ -44,7 +44,7 @@ export const INTERNAL_SERVICES: Group = {
 };
 
 /** The group's pool. It has exactly one address per Service, so we know which VIPs must answer. */
-export function vipsOf({ count, firstSubnet }: Group): string[] {
+export function vipsOf({ count, firstSubnet }: ServiceGroup): string[] {
   return indexes(0, count).map((index) => `172.20.${firstSubnet + (index >> 8)}.${index & 255}`);
 }
 
@@ -57,7 +57,7 @@ export async function createBasics(testbed: Testbed): Promise<void> {
   await createServices(testbed, INTERNAL_SERVICES);
 }
 
-export async function createPool(testbed: Testbed, group: Group): Promise<void> {
+export async function createPool(testbed: Testbed, group: ServiceGroup): Promise<void> {
   const vips = vipsOf(group);
   await createResource(testbed, "IPAddressPool", "ipaddresspools", {
     name: group.name,
@@ -66,7 +66,7 @@ export async function createPool(testbed: Testbed, group: Group): Promise<void> 
 }
 
 /** Creates the Services of the group from this index on, each with its EndpointSlice. */
-export function createServices(testbed: Testbed, group: Group, from = 0): Promise<void> {
+export function createServices(testbed: Testbed, group: ServiceGroup, from = 0): Promise<void> {
   return inParallel(indexes(from, group.count), async (index) => {
     const path = `/api/v1/namespaces/${teamOf(index)}/services?fieldManager=helm`;
     const created = (await testbed.api.call("POST", path, service(group, index))) as ApiObject;
@@ -81,7 +81,11 @@ export function createServices(testbed: Testbed, group: Group, from = 0): Promis
 }
 
 /** Replaces this number of pods, one per EndpointSlice in turn, at a steady rate. */
-export async function replacePods(testbed: Testbed, group: Group, changes: number): Promise<void> {
+export async function replacePods(
+  testbed: Testbed,
+  group: ServiceGroup,
+  changes: number,
+): Promise<void> {
   const replace = async (change: number): Promise<void> => {
     await sleep((change * 1000) / CHANGES_PER_SECOND);
     const index = change % group.count;
@@ -96,7 +100,7 @@ export async function replacePods(testbed: Testbed, group: Group, changes: numbe
 }
 
 /** Gives each Service an address, without decisions or events, as fast as the API server allows. */
-export function assignPlainly(testbed: Testbed, group: Group): Promise<void> {
+export function assignPlainly(testbed: Testbed, group: ServiceGroup): Promise<void> {
   const vips = vipsOf(group);
   return inParallel(indexes(0, group.count), async (index) => {
     const path = `/api/v1/namespaces/${teamOf(index)}/services/${nameOf(group, index)}/status`;
@@ -120,7 +124,7 @@ async function createResource(
   await api.call("POST", path, { apiVersion, kind, metadata: { name }, spec });
 }
 
-function service(group: Group, index: number): object {
+function service(group: ServiceGroup, index: number): object {
   const name = nameOf(group, index);
   const selector = { "app.kubernetes.io/name": group.name, "app.kubernetes.io/instance": name };
   return {
@@ -142,7 +146,7 @@ function service(group: Group, index: number): object {
   };
 }
 
-function sliceMetadata({ metadata }: ApiObject, group: Group, index: number): object {
+function sliceMetadata({ metadata }: ApiObject, group: ServiceGroup, index: number): object {
   const { name, uid, labels } = metadata;
   const owner = { apiVersion: "v1", kind: "Service", name, uid };
   return {
@@ -159,7 +163,12 @@ function sliceMetadata({ metadata }: ApiObject, group: Group, index: number): ob
 }
 
 /** The endpoints of a Service after its first pod was replaced this many times. */
-function endpoints({ nodes }: Testbed, group: Group, index: number, replaced: number): object[] {
+function endpoints(
+  { nodes }: Testbed,
+  group: ServiceGroup,
+  index: number,
+  replaced: number,
+): object[] {
   return indexes(0, PODS_PER_SERVICE).map((replica) => {
     const serial = index * PODS_PER_SERVICE + replica;
     const generation = replica === 0 ? replaced : 0;
@@ -182,11 +191,11 @@ function changeTime(): object {
   return { "endpoints.kubernetes.io/last-change-trigger-time": new Date().toISOString() };
 }
 
-function nameOf(group: Group, index: number): string {
+function nameOf(group: ServiceGroup, index: number): string {
   return `${group.name}-${String(index).padStart(5, "0")}`;
 }
 
-function sliceName(group: Group, index: number): string {
+function sliceName(group: ServiceGroup, index: number): string {
   return `${nameOf(group, index)}-x7k2p`;
 }
 

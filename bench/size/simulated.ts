@@ -7,7 +7,7 @@ import { caseOf, reporterFor, type Size } from "./figures.ts";
 const STEP_MS = 100;
 /** A phase ends when every VIP has a leader, and none has moved for this time. */
 const QUIET_MS = 4_000;
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const IDLE_MS = 900;
 
 export function measureSimulated(size: Size, seed: number): void {
@@ -32,8 +32,8 @@ export function measureSimulated(size: Size, seed: number): void {
   const needless = needlessSince(settledAt);
 
   const lostAt = cluster.now;
-  const survivors = [...cluster.nodes.keys()].filter(runs);
-  for (const id of survivors.slice(0, Math.ceil(nodes / 4))) powerOffForGood(cluster, id);
+  const remaining = [...cluster.nodes.keys()].filter(runs);
+  for (const id of remaining.slice(0, Math.ceil(nodes / 4))) powerOffForGood(cluster, id);
   report("quarter", secondsToSettle(stage));
   report("needless", needless + needlessSince(lostAt));
 }
@@ -50,7 +50,7 @@ function secondsToSettle(stage: Stage): number {
 
 function runUntil(stage: Stage, isDone: () => boolean): void {
   for (let passedMs = 0; !isDone(); passedMs += STEP_MS) {
-    if (passedMs > PATIENCE_MS) throw new Error("The simulated cluster doesn't settle");
+    if (passedMs > TIMEOUT_MS) throw new Error("The simulated cluster doesn't settle");
     stage.run(STEP_MS);
   }
 }

@@ -35,35 +35,37 @@ async function run(command: LabCommand): Promise<number> {
     case "kubectl":
       return kubectl(name, args);
     case "exec":
-      return inHost(name, args[0] ?? "", args.slice(1));
+      return execOnHost(name, args[0] ?? "", args.slice(1));
     case "herald":
       return herald(name, args[0]);
     case "apiserver":
-      await (args[0] === "stop" ? driver(name).stopApiServer() : driver(name).startApiServer());
+      await (args[0] === "stop"
+        ? runningLab(name).stopApiServer()
+        : runningLab(name).startApiServer());
       return 0;
     case "poweroff":
-      for (const node of args) await driver(name).powerOff(node);
+      for (const node of args) await runningLab(name).powerOff(node);
       return 0;
     case "crash":
-      for (const node of args) await driver(name).crashSpeaker(node);
+      for (const node of args) await runningLab(name).crashSpeaker(node);
       return 0;
     case "stop":
-      for (const node of args) await driver(name).stopSpeaker(node);
+      for (const node of args) await runningLab(name).stopSpeaker(node);
       return 0;
     case "pause":
-      for (const node of args) await driver(name).pauseSpeaker(node, command.ms);
+      for (const node of args) await runningLab(name).pauseSpeaker(node, command.ms);
       return 0;
     case "dropapi":
-      for (const node of args) await driver(name).dropApi(node);
+      for (const node of args) await runningLab(name).dropApi(node);
       return 0;
     case "loss":
-      await driver(name).lossPercent(Number(args[0]));
+      await runningLab(name).lossPercent(Number(args[0]));
       return 0;
     case "partition":
-      await driver(name).partition(args, command.from);
+      await runningLab(name).partition(args, command.from);
       return 0;
     case "restore":
-      for (const node of args) await driver(name).restore(node);
+      for (const node of args) await runningLab(name).restore(node);
       return 0;
     case "logs":
       return logs(name, args);
@@ -72,7 +74,7 @@ async function run(command: LabCommand): Promise<number> {
 
 async function up({ name, nodes }: LabCommand): Promise<number> {
   const start = performance.now();
-  const lab = await Lab.up({ name, nodes, stays: true });
+  const lab = await Lab.up({ name, nodes, persistent: true });
   console.log(await lab.kubectl(["get", "nodes"]));
   console.log(
     `The lab '${name}' is up after ${((performance.now() - start) / 1000).toFixed(1)} s. ` +
@@ -104,7 +106,7 @@ async function status(name: string): Promise<number> {
 }
 
 async function herald(name: string, action: string | undefined): Promise<number> {
-  const lab = driver(name);
+  const lab = runningLab(name);
   if (action === "start") await lab.startHerald({}, (line) => console.log(line));
   else await lab.stopHerald();
   console.log(action === "start" ? "Herald is Ready" : "Herald is gone; its resources stay");
@@ -112,10 +114,10 @@ async function herald(name: string, action: string | undefined): Promise<number>
 }
 
 /** The command has the terminal, so that shells and editors work in it. */
-function inHost(name: string, host: string, argv: readonly string[]): number {
+function execOnHost(name: string, host: string, argv: readonly string[]): number {
   return inTerminal(
     "nsenter",
-    nsenterArgv(running(name).namespace(host), argv.length > 0 ? argv : ["bash"]),
+    nsenterArgv(runningCluster(name).namespace(host), argv.length > 0 ? argv : ["bash"]),
   );
 }
 
@@ -124,7 +126,7 @@ function inHost(name: string, host: string, argv: readonly string[]): number {
  * its own flags.
  */
 function kubectl(name: string, args: readonly string[]): number {
-  const cluster = running(name);
+  const cluster = runningCluster(name);
   return inTerminal(
     "nsenter",
     nsenterArgv(cluster.namespace("control"), [programPath("kubectl"), ...args]),
@@ -166,14 +168,14 @@ function logs(name: string, wanted: readonly string[]): number {
 }
 
 /** The running lab with this name. */
-function driver(name: string): Lab {
-  running(name);
+function runningLab(name: string): Lab {
+  runningCluster(name);
   const lab = Lab.find(name);
   if (!lab) throw new LabUnavailable(`The lab '${name}' has ended.`);
   return lab;
 }
 
-function running(name: string): Cluster {
+function runningCluster(name: string): Cluster {
   checkLabPossible();
   const cluster = Cluster.find(name);
   if (!cluster?.isAlive()) {

@@ -15,7 +15,7 @@ import {
   stopApiServer,
 } from "./control-plane.ts";
 import { CONTROL_HOST, type Host, MAX_NODES, hostsOf, namespaceOf, nodeNames } from "./hosts.ts";
-import { dropApi, dropMatching, mendLink, setLoss, silenceSwitch } from "./link-faults.ts";
+import { dropApi, dropMatching, clearLinkFaults, setLoss, silenceSwitch } from "./link-faults.ts";
 import { buildOverlay } from "./overlay.ts";
 import {
   ProcessTable,
@@ -35,7 +35,7 @@ import {
 } from "./state.ts";
 import {
   buildNetwork,
-  forgetState,
+  flushKernelState,
   healPartition,
   listNamespaces,
   partition,
@@ -70,15 +70,15 @@ export class Cluster {
   static async create(
     name: string,
     nodeCount: number,
-    options: { readonly stays: boolean } & Pick<
+    options: { readonly persistent: boolean } & Pick<
       LabState,
       "nodeGraceSeconds" | "apiServerArgs" | "podNetwork" | "kubeProxy" | "ipv6Only"
     >,
   ): Promise<Cluster> {
-    const { stays, ...settings } = options;
+    const { persistent, ...settings } = options;
     const { podNetwork } = settings;
     if (podNetwork === "overlay") checkCniPlugins();
-    const folder = await Cluster.makeWay(name, nodeCount);
+    const folder = await Cluster.prepareFolder(name, nodeCount);
     const owner = ownIdentity();
     const cluster = new Cluster(folder, { name, nodeCount, ...settings, owner });
     writeState(folder, cluster.state);
@@ -92,7 +92,7 @@ export class Cluster {
       }
       await poll(
         () =>
-          cluster.#order({ kind: "ping" }).then(
+          cluster.#tellKubelet({ kind: "ping" }).then(
             () => true,
             () => false,
           ),
@@ -108,7 +108,7 @@ export class Cluster {
       name,
       nodeCount,
       ...settings,
-      ...(stays ? {} : { owner }),
+      ...(persistent ? {} : { owner }),
       readyAt: new Date().toISOString(),
     });
     return cluster;
@@ -119,7 +119,7 @@ export class Cluster {
    *
    * @throws LabUnavailable when this machine cannot run it, or a lab of that name is running.
    */
-  protected static async makeWay(name: string, nodeCount: number): Promise<LabFolder> {
+  protected static async prepareFolder(name: string, nodeCount: number): Promise<LabFolder> {
     checkLabPossible();
     if (!Number.isInteger(nodeCount) || nodeCount < 1 || nodeCount > MAX_NODES) {
       throw new LabUnavailable(`A lab has 1 to ${MAX_NODES} nodes.`);
@@ -176,7 +176,7 @@ export class Cluster {
         endProcess(record, isSameProcess(record) && record.name !== "etcd" ? STOP_GRACE_MS : 0),
       ),
     );
-    for (const record of records) this.processes.forget(record.name);
+    for (const record of records) this.processes.unregister(record.name);
     await removeNetwork(this.state.name);
     removeCgroups(this.state.name);
   }
@@ -233,7 +233,7 @@ export class Cluster {
     this.#expectNode(node);
     await setCable(this.state.name, node, "down");
     await this.killAll(node);
-    await this.#order({ kind: "kernelStopped", node });
+    await this.#tellKubelet({ kind: "kernelStopped", node });
   }
 
   /**
@@ -242,14 +242,14 @@ export class Cluster {
    */
   async killAll(node: string): Promise<void> {
     this.#expectNode(node);
-    await this.#order({ kind: "power", node, on: false });
+    await this.#tellKubelet({ kind: "power", node, on: false });
     const { name } = this.state;
     const ofPods = (await listNamespaces(name)).filter((namespace) =>
       namespace.startsWith(namespaceOf(name, podsHost(node))),
     );
     for (const namespace of [namespaceOf(name, node), ...ofPods]) {
       await killNamespace(namespace);
-      await forgetState(namespace);
+      await flushKernelState(namespace);
     }
   }
 
@@ -262,7 +262,7 @@ export class Cluster {
   /** The node's kubelet reports nothing until `restore`. Pods and kube-proxy continue. */
   async stopKubelet(node: string): Promise<void> {
     this.#expectNode(node);
-    await this.#order({ kind: "reach", node, on: false });
+    await this.#tellKubelet({ kind: "reach", node, on: false });
   }
 
   /** Stops a node's kubelet and kube-proxy, as `systemctl stop k3s-agent` does. Pods continue. */
@@ -273,12 +273,12 @@ export class Cluster {
 
   /** SIGKILL to the speaker of a node, which restarts as in Kubernetes. */
   async crashSpeaker(node: string): Promise<void> {
-    await this.#order({ kind: "speaker", node, action: "crash" });
+    await this.#tellKubelet({ kind: "speaker", node, action: "crash" });
   }
 
   /** SIGTERM to the speaker of a node, which stays ended until `restore`. */
   async stopSpeaker(node: string): Promise<void> {
-    await this.#order({ kind: "speaker", node, action: "stop" });
+    await this.#tellKubelet({ kind: "speaker", node, action: "stop" });
   }
 
   /**
@@ -293,7 +293,7 @@ export class Cluster {
     for (const host of others) this.#expectHost(host);
     await partition(this.state.name, nodes, others);
     if (!others.includes(CONTROL_HOST)) return;
-    for (const node of nodes) await this.#order({ kind: "reach", node, on: false });
+    for (const node of nodes) await this.#tellKubelet({ kind: "reach", node, on: false });
   }
 
   /**
@@ -351,15 +351,15 @@ export class Cluster {
     const speaker = this.processes.find(`speaker-${node}`);
     if (speaker) signalProcess(speaker, "SIGCONT");
     await healPartition(name, node, this.hostNames());
-    await mendLink(name, node);
+    await clearLinkFaults(name, node);
     await setCable(name, node, "up");
     await reconfigureHost(name, this.#routedHosts(), node);
     if (kubeProxy && !this.processes.isRunning(`kube-proxy-${node}`)) {
       startKubeProxy(this.folder, this.state, this.processes, node);
     }
-    await this.#order({ kind: "speaker", node, action: "start" });
-    await this.#order({ kind: "power", node, on: true });
-    await this.#order({ kind: "reach", node, on: true });
+    await this.#tellKubelet({ kind: "speaker", node, action: "start" });
+    await this.#tellKubelet({ kind: "power", node, on: true });
+    await this.#tellKubelet({ kind: "reach", node, on: true });
   }
 
   /** All hosts in the network, by name. */
@@ -390,9 +390,9 @@ export class Cluster {
         (record) => `  ${record.name}: ${isSameProcess(record) ? `pid ${record.pid}` : "ended"}`,
       );
     const namespaces = await listNamespaces(this.state.name);
-    const verdict = this.isInUse() ? "running" : "dead; the next 'up' or 'down' cleans it up";
+    const health = this.isInUse() ? "running" : "dead; the next 'up' or 'down' cleans it up";
     return [
-      `lab ${this.state.name}: ${verdict}, ${this.state.nodeCount} nodes, ` +
+      `lab ${this.state.name}: ${health}, ${this.state.nodeCount} nodes, ` +
         `${namespaces.length} namespaces, folder ${this.folder.path}`,
       ...programs,
     ].join("\n");
@@ -427,7 +427,7 @@ export class Cluster {
   }
 
   /** Sends a command to the kubelet simulator, and waits until it's done. */
-  async #order(order: KubeletCommand): Promise<void> {
+  async #tellKubelet(command: KubeletCommand): Promise<void> {
     if (!existsSync(this.folder.kubeletSocket)) {
       throw new Error("the lab's kubelet simulator isn't running");
     }
@@ -443,7 +443,7 @@ export class Cluster {
             .on("error", reject);
         },
       );
-      call.on("error", reject).end(JSON.stringify(order));
+      call.on("error", reject).end(JSON.stringify(command));
     });
     const { error } = JSON.parse(answer) as { error?: string };
     if (error !== undefined) throw new Error(error);

@@ -119,7 +119,7 @@ export function kubeProxyArgv(folder: LabFolder, node: string): string[] {
     `--kubeconfig=${folder.kubeconfig}`,
     `--hostname-override=${node}`,
     "--proxy-mode=iptables",
-    `--cluster-cidr=${ofLab(folder, POD_RANGES).join()}`,
+    `--cluster-cidr=${byLabFamily(folder, POD_RANGES).join()}`,
     // Otherwise, it would change limits of the whole machine.
     "--conntrack-max-per-core=0",
     "--conntrack-tcp-timeout-established=0",
@@ -133,16 +133,16 @@ export function kubeProxyArgv(folder: LabFolder, node: string): string[] {
 
 /** Address of the API server for all hosts of the lab. */
 export function apiServerUrl(folder: LabFolder): string {
-  return `https://${ofLab(folder, [API_IPV4, `[${API_IPV6}]`])[0]}:6443`;
+  return `https://${byLabFamily(folder, [API_IPV4, `[${API_IPV6}]`])[0]}:6443`;
 }
 
 /** Of an IPv4 and an IPv6 value, those that the lab uses. */
-function ofLab(folder: LabFolder, values: readonly [string, string]): [string, ...string[]] {
+function byLabFamily(folder: LabFolder, values: readonly [string, string]): [string, ...string[]] {
   return byFamily(readState(folder) ?? {}, ...values);
 }
 
 /** The command that reads a path of the API as the lab's administrator. */
-export function getArgv(folder: LabFolder, path: string): string[] {
+export function apiGetArgv(folder: LabFolder, path: string): string[] {
   return [
     programPath("curl"),
     "--silent",
@@ -160,7 +160,7 @@ export function getArgv(folder: LabFolder, path: string): string[] {
 function isApiReady(folder: LabFolder, namespace: string): boolean {
   if (!existsSync(folder.certificate)) return false;
   try {
-    const curl = [...getArgv(folder, "/readyz"), "--max-time", "2"];
+    const curl = [...apiGetArgv(folder, "/readyz"), "--max-time", "2"];
     return (
       execFileSync("nsenter", nsenterArgv(namespace, curl), {
         encoding: "utf8",
@@ -190,7 +190,7 @@ function etcdArgv(folder: LabFolder): string[] {
 
 function apiServerArgv(folder: LabFolder): string[] {
   const key = join(folder.path, "service-accounts.key");
-  const [address] = ofLab(folder, [API_IPV4, API_IPV6]);
+  const [address] = byLabFamily(folder, [API_IPV4, API_IPV6]);
   return [
     programPath("kube-apiserver"),
     `--etcd-servers=${ETCD_CLIENT}`,
@@ -199,7 +199,7 @@ function apiServerArgv(folder: LabFolder): string[] {
     "--service-account-issuer=https://kubernetes.default.svc",
     `--service-account-key-file=${key}`,
     `--service-account-signing-key-file=${key}`,
-    `--service-cluster-ip-range=${ofLab(folder, SERVICE_RANGES).join()}`,
+    `--service-cluster-ip-range=${byLabFamily(folder, SERVICE_RANGES).join()}`,
     `--advertise-address=${address}`,
     `--bind-address=${address}`,
     "--authorization-mode=RBAC",

@@ -21,7 +21,7 @@ export function signalProgram(
 }
 
 /** The controller with the Lease. */
-export interface LeadingController {
+export interface ActiveController {
   readonly identity: string;
   readonly pod: string;
   readonly node: string;
@@ -30,7 +30,7 @@ export interface LeadingController {
 }
 
 /** The active controller, from the Lease. Undefined if there is none. */
-export async function leadingController(lab: Lab): Promise<LeadingController | undefined> {
+export async function activeController(lab: Lab): Promise<ActiveController | undefined> {
   const { spec } = (await lab.get("lease", "metallb-system", "herald-controller")) as {
     spec: { holderIdentity?: string | null; acquireTime?: string };
   };

@@ -37,7 +37,10 @@ export interface HeraldOptions {
 }
 
 /** Another application in Herald's namespace, and an argument of its pod. */
-export const STRANGER = { name: "ingress-nginx", secret: "license-key-of-a-stranger" } as const;
+export const UNRELATED_APP = {
+  name: "ingress-nginx",
+  secret: "license-key-of-a-stranger",
+} as const;
 /** Selects Herald's own pods. */
 export const HERALD_SELECTOR = `${NAME_LABEL}=herald`;
 
@@ -101,23 +104,23 @@ export function heraldWorkloads(options: HeraldOptions): unknown[] {
   });
   const speaker = workload("DaemonSet", "speaker", options.speakerArgs ?? [], options, {});
   const speakers = options.speakers === false ? [] : [speaker];
-  return [...chartPermissions(), stranger(), controller, ...speakers];
+  return [...chartPermissions(), unrelatedApp(), controller, ...speakers];
 }
 
 /** Many clusters run ingress-nginx in Herald's namespace. Its pods have a controller's label. */
-function stranger(): unknown {
-  const labels = { [NAME_LABEL]: STRANGER.name, [COMPONENT_LABEL]: "controller" };
+function unrelatedApp(): unknown {
+  const labels = { [NAME_LABEL]: UNRELATED_APP.name, [COMPONENT_LABEL]: "controller" };
   const container = {
     name: "controller",
-    image: `${STRANGER.name}:lab`,
-    args: [`--maxmind-license-key=${STRANGER.secret}`],
+    image: `${UNRELATED_APP.name}:lab`,
+    args: [`--maxmind-license-key=${UNRELATED_APP.secret}`],
     ports: [{ containerPort: 10254 }],
   };
   const spec = { nodeSelector: { [HOSTNAME_LABEL]: "node1" }, containers: [container] };
   return {
     apiVersion: "apps/v1",
     kind: "DaemonSet",
-    metadata: { name: `${STRANGER.name}-controller`, namespace: HERALD_NAMESPACE },
+    metadata: { name: `${UNRELATED_APP.name}-controller`, namespace: HERALD_NAMESPACE },
     spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
   };
 }

@@ -1,7 +1,7 @@
 /** The hosts in a lab's network, and their addresses. Pure. */
 
 /** Addresses of the pods on a node. The gateway is the node's end of their link. */
-export interface HostLinks {
+export interface PodAddresses {
   readonly ipv4Range: string;
   readonly ipv6Range: string;
   readonly ipv4Gateway: string;
@@ -21,7 +21,7 @@ export interface Host {
   readonly ipv6: string;
   readonly mac: string;
   /** Set if the host is a Kubernetes Node, or runs pods anyway. */
-  readonly pods?: HostLinks;
+  readonly pods?: PodAddresses;
   /** Neither the host nor its pods use their IPv4 addresses. */
   readonly ipv6Only?: boolean | undefined;
 }
@@ -37,7 +37,7 @@ export function ipsOf(host: Host): [string, ...string[]] {
 }
 
 /** The host outside of the cluster that tests use as a client. It's also the default gateway. */
-export const UPSTREAM_HOST = "client";
+export const CLIENT_HOST = "client";
 /** Runs pods that request it by nodeSelector, so that they survive the failure of a node. */
 export const BACKEND_HOST = "backend";
 export const CONTROL_HOST = "control";
@@ -65,9 +65,9 @@ export function hostsOf(nodeCount: number, ipv6Only = false): Host[] {
   const hosts = [host(CONTROL_HOST, 2)];
   for (let number = 1; number <= nodeCount; number += 1) {
     const suffix = number <= FIRST_NODES ? 10 + number : 256 + number;
-    hosts.push({ ...host(`node${number}`, suffix), pods: links(number) });
+    hosts.push({ ...host(`node${number}`, suffix), pods: podAddresses(number) });
   }
-  hosts.push(host(UPSTREAM_HOST, 100), { ...host(BACKEND_HOST, 200), pods: links(250) });
+  hosts.push(host(CLIENT_HOST, 100), { ...host(BACKEND_HOST, 200), pods: podAddresses(250) });
   return ipv6Only ? hosts.map((each) => ({ ...each, ipv6Only })) : hosts;
 }
 
@@ -98,7 +98,7 @@ function host(name: string, suffix: number): Host {
   };
 }
 
-function links(number: number): HostLinks {
+function podAddresses(number: number): PodAddresses {
   const ipv4Prefix = `10.244.${number}.`;
   const ipv6Prefix = `fd00:244:${number}::`;
   return {

@@ -95,7 +95,7 @@ export async function dropMatching(lab: string, matches: readonly string[]): Pro
 }
 
 /** Takes these faults off the links of a node. */
-export async function mendLink(lab: string, node: string): Promise<void> {
+export async function clearLinkFaults(lab: string, node: string): Promise<void> {
   // Deleting a missing element fails the whole batch, but adding an existing one doesn't.
   const forget = (set: string): string[] => [
     `add element ${set} { "${node}" }`,

@@ -2,17 +2,17 @@
  * The VXLAN overlay between the pods of different nodes, with the devices, routes, and static
  * neighbors that Flannel creates.
  */
-import { type Host, type HostLinks, namespaceOf } from "./hosts.ts";
+import { type Host, type PodAddresses, namespaceOf } from "./hosts.ts";
 import { batch } from "./topology.ts";
 
 export const VXLAN_PORT = 8472;
 
 /** A host that runs pods. */
-type PodHost = Host & { readonly pods: HostLinks };
+type PodHost = Host & { readonly pods: PodAddresses };
 
 const TUNNELS = [
-  { family: "ipv4", device: "flannel.1", endOf: (pods: HostLinks) => `${pods.ipv4Prefix}0` },
-  { family: "ipv6", device: "flannel-v6.1", endOf: (pods: HostLinks) => pods.ipv6Prefix },
+  { family: "ipv4", device: "flannel.1", endOf: (pods: PodAddresses) => `${pods.ipv4Prefix}0` },
+  { family: "ipv6", device: "flannel-v6.1", endOf: (pods: PodAddresses) => pods.ipv6Prefix },
 ] as const;
 
 export async function buildOverlay(lab: string, hosts: readonly Host[]): Promise<void> {

@@ -79,7 +79,7 @@ export class ProcessTable {
       if (options.onExit) child.on("exit", options.onExit);
       else child.unref();
       const record =
-        child.pid === undefined ? undefined : this.remember(options.name, child.pid, options.argv);
+        child.pid === undefined ? undefined : this.register(options.name, child.pid, options.argv);
       if (!record) throw new Error(`${options.name} could not be started`);
       return record;
     } finally {
@@ -88,7 +88,7 @@ export class ProcessTable {
   }
 
   /** Saves a running process. Undefined if it has ended already. */
-  remember(name: string, pid: number, argv: readonly string[]): ProcessRecord | undefined {
+  register(name: string, pid: number, argv: readonly string[]): ProcessRecord | undefined {
     const startTime = startTimeOf(pid);
     if (startTime === undefined) return undefined;
     const record: ProcessRecord = { name, pid, startTime, argv };
@@ -97,7 +97,7 @@ export class ProcessTable {
   }
 
   /** Deletes the record without stopping the process. */
-  forget(name: string): void {
+  unregister(name: string): void {
     rmSync(join(this.#records, `${name}.json`), { force: true });
   }
 
@@ -130,7 +130,7 @@ export class ProcessTable {
   async stop(name: string, graceMs: number): Promise<void> {
     const record = this.find(name);
     if (record) await endProcess(record, graceMs);
-    this.forget(name);
+    this.unregister(name);
   }
 }
 
@@ -195,7 +195,7 @@ export async function endProcess(identity: ProcessIdentity, graceMs: number): Pr
 
 /** Kills all processes in a network namespace. Only labs have processes in theirs. */
 export async function killNamespace(namespace: string): Promise<void> {
-  for (let round = 0; round < MAX_KILL_ROUNDS; round += 1) {
+  for (let attempt = 0; attempt < MAX_KILL_ATTEMPTS; attempt += 1) {
     const { stdout } = await run("ip", ["netns", "pids", namespace]).catch(() => ({ stdout: "" }));
     const found = stdout
       .split("\n")
@@ -214,7 +214,7 @@ export async function killNamespace(namespace: string): Promise<void> {
 /** A killed process ends at once, unless the kernel is busy with it. */
 const KILL_BUDGET_MS = 20_000;
 /** A process can start another one while the list is read. */
-const MAX_KILL_ROUNDS = 5;
+const MAX_KILL_ATTEMPTS = 5;
 
 async function isGoneWithin(identity: ProcessIdentity, budgetMs: number): Promise<boolean> {
   const end = performance.now() + budgetMs;

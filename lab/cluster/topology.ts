@@ -4,9 +4,9 @@ import { promisify } from "node:util";
 import {
   byFamily,
   type Host,
-  type HostLinks,
+  type PodAddresses,
   POD_PREFIX_LENGTH,
-  UPSTREAM_HOST,
+  CLIENT_HOST,
   namespaceOf,
 } from "./hosts.ts";
 import { killNamespace } from "./processes.ts";
@@ -115,7 +115,7 @@ export async function reconfigureHost(
  * Deletes the state that a machine loses without power: netfilter rules, conntrack entries, and the
  * neighbor cache.
  */
-export async function forgetState(namespace: string): Promise<void> {
+export async function flushKernelState(namespace: string): Promise<void> {
   const enter = [`--net=/run/netns/${namespace}`];
   await run("nsenter", [...enter, "nft", "flush", "ruleset"]);
   await run("nsenter", [...enter, "conntrack", "-F"]).catch(() => undefined);
@@ -176,30 +176,30 @@ async function configureHost(lab: string, host: Host, hosts: readonly Host[]): P
 }
 
 /** The commands of ip(8) that give a host its addresses and routes on this interface. */
-export function addressCommands(host: Host, hosts: readonly Host[], card: string): string[] {
-  const upstream = hosts.find((other) => other.name === UPSTREAM_HOST);
+export function addressCommands(host: Host, hosts: readonly Host[], device: string): string[] {
+  const gateway = hosts.find((other) => other.name === CLIENT_HOST);
   const lines = [
     "link set lo up",
-    `link set ${card} up`,
+    `link set ${device} up`,
     ...byFamily(
       host,
-      `addr replace ${host.ipv4}/16 dev ${card}`,
-      `addr replace ${host.ipv6}/64 dev ${card} nodad`,
+      `addr replace ${host.ipv4}/16 dev ${device}`,
+      `addr replace ${host.ipv6}/64 dev ${device} nodad`,
     ),
   ];
   // A process that connects to a Service needs a route before kube-proxy's rule changes the
   // address.
-  if (upstream && upstream !== host) {
+  if (gateway && gateway !== host) {
     lines.push(
       ...byFamily(
         host,
-        `route replace default via ${upstream.ipv4}`,
-        `route replace ::/0 via ${upstream.ipv6}`,
+        `route replace default via ${gateway.ipv4}`,
+        `route replace ::/0 via ${gateway.ipv6}`,
       ),
     );
   }
   // Only hosts in the cluster know the pods' ranges. The client is outside of it.
-  if (host.name !== UPSTREAM_HOST) {
+  if (host.name !== CLIENT_HOST) {
     for (const other of hosts) {
       if (!other.pods || other.name === host.name) continue;
       lines.push(
@@ -214,7 +214,7 @@ export function addressCommands(host: Host, hosts: readonly Host[], card: string
   return lines;
 }
 
-async function configurePods(lab: string, host: Host, pods: HostLinks): Promise<void> {
+async function configurePods(lab: string, host: Host, pods: PodAddresses): Promise<void> {
   const node = host.name;
   const inner = namespaceOf(lab, podsHost(node));
   const outer = namespaceOf(lab, node);

@@ -83,14 +83,14 @@ export class Api {
    *
    * @param collection path such as `/api/v1/pods`.
    */
-  async follow<T extends ApiObject>(
+  async watchForever<T extends ApiObject>(
     collection: string,
-    tell: (event: WatchEvent<T>) => void,
+    onEvent: (event: WatchEvent<T>) => void,
   ): Promise<never> {
     const known = new Map<string, T>();
     for (;;) {
       try {
-        await this.#listAndWatch(collection, known, tell);
+        await this.#listAndWatch(collection, known, onEvent);
       } catch {
         // The API server is down or restarts; the next list brings everything.
       }
@@ -101,7 +101,7 @@ export class Api {
   async #listAndWatch<T extends ApiObject>(
     collection: string,
     known: Map<string, T>,
-    tell: (event: WatchEvent<T>) => void,
+    onEvent: (event: WatchEvent<T>) => void,
   ): Promise<void> {
     const list = (await this.call("GET", collection)) as {
       items: T[];
@@ -109,9 +109,9 @@ export class Api {
     };
     const present = new Set(list.items.map(keyOf));
     for (const [key, object] of known) {
-      if (!present.has(key)) note(known, { type: "DELETED", object }, tell);
+      if (!present.has(key)) applyEvent(known, { type: "DELETED", object }, onEvent);
     }
-    for (const object of list.items) note(known, { type: "MODIFIED", object }, tell);
+    for (const object of list.items) applyEvent(known, { type: "MODIFIED", object }, onEvent);
     const response = await this.#open(
       "GET",
       `${collection}?watch=1&resourceVersion=${list.metadata.resourceVersion}`,
@@ -121,7 +121,7 @@ export class Api {
       for await (const line of createInterface({ input: response })) {
         const event = JSON.parse(line) as WatchEvent<T> | { readonly type: "ERROR" };
         if (event.type === "ERROR") return;
-        note(known, event, tell);
+        applyEvent(known, event, onEvent);
       }
     } finally {
       response.destroy();
@@ -152,13 +152,13 @@ function keyOf(object: ApiObject): string {
   return object.metadata.uid ?? `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
 }
 
-function note<T extends ApiObject>(
+function applyEvent<T extends ApiObject>(
   known: Map<string, T>,
   event: WatchEvent<T>,
-  tell: (event: WatchEvent<T>) => void,
+  onEvent: (event: WatchEvent<T>) => void,
 ): void {
   const key = keyOf(event.object);
   if (event.type === "DELETED") known.delete(key);
   else known.set(key, event.object);
-  tell(event);
+  onEvent(event);
 }

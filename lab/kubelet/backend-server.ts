@@ -11,7 +11,7 @@ import { type AddressInfo, isIPv6 } from "node:net";
 import { createInterface } from "node:readline";
 
 /** A command with the complete list of pods to serve. */
-export interface BackendOrder {
+export interface BackendCommand {
   /** Printed when all of them are being served. */
   readonly sequence: number;
   readonly endpoints: readonly BackendEndpoint[];
@@ -49,8 +49,8 @@ interface Served {
   close(): void;
 }
 
-async function obey(order: BackendOrder): Promise<void> {
-  const wanted = new Map(order.endpoints.map((endpoint) => [keyOf(endpoint), endpoint]));
+async function handleCommand(command: BackendCommand): Promise<void> {
+  const wanted = new Map(command.endpoints.map((endpoint) => [keyOf(endpoint), endpoint]));
   for (const [key, served] of open) {
     if (wanted.has(key)) continue;
     served.close();
@@ -62,7 +62,7 @@ async function obey(order: BackendOrder): Promise<void> {
     }
   }
   await Promise.all([...open.values()].map((served) => served.settled));
-  console.log(order.sequence);
+  console.log(command.sequence);
 }
 
 function keyOf(endpoint: BackendEndpoint): string {
@@ -123,6 +123,6 @@ function settledOf(server: EventEmitter, endpoint: BackendEndpoint): Promise<voi
   });
 }
 
-const orders = createInterface({ input: process.stdin });
-orders.on("line", (line) => void obey(JSON.parse(line) as BackendOrder));
-orders.on("close", () => process.exit(0));
+const commands = createInterface({ input: process.stdin });
+commands.on("line", (line) => void handleCommand(JSON.parse(line) as BackendCommand));
+commands.on("close", () => process.exit(0));

@@ -8,7 +8,7 @@ import { killNamespace, nsenterArgv, type ProcessTable } from "../cluster/proces
 import { labFolder } from "../cluster/state.ts";
 import { podsHost } from "../cluster/topology.ts";
 import { LabUnavailable, searchPath } from "../programs.ts";
-import type { BackendOrder } from "./backend-server.ts";
+import type { BackendCommand } from "./backend-server.ts";
 import { type NodePods, type PodPorts, spawnBackendServer } from "./pod-backends.ts";
 
 const run = promisify(execFile);
@@ -91,9 +91,9 @@ export class CniPods implements NodePods {
     const endpoints = addresses.flatMap((address) =>
       ports.map((port) => ({ ...port, pod, node, address })),
     );
-    const order: BackendOrder = { sequence: 1, endpoints };
+    const command: BackendCommand = { sequence: 1, endpoints };
     const server = spawnBackendServer(this.#processes, pod, this.#namespaceOf(uid));
-    server.stdin.write(`${JSON.stringify(order)}\n`);
+    server.stdin.write(`${JSON.stringify(command)}\n`);
     await once(server.stdout, "data", { signal: AbortSignal.timeout(60_000) });
   }
 

@@ -34,7 +34,7 @@ import {
   programOf,
   requestedNode,
   runningStatus,
-  statusSays,
+  statusMatches,
 } from "./pods.ts";
 
 /** A command for the kubelet simulator. The answer is `{}` or `{"error": "..."}`. */
@@ -67,14 +67,14 @@ class KubeletSimulator {
   /** The node of a pod, before the API shows it. */
   readonly #bound = new Map<string, string>();
   /** Pods that are being processed. True if they must be processed again. */
-  readonly #turns = new Map<string, boolean>();
+  readonly #syncing = new Map<string, boolean>();
   /** Number of power failures of a pod's node. */
-  readonly #powerCuts = new Map<string, number>();
+  readonly #powerLosses = new Map<string, number>();
   /** When a pod's mark gets reverted (Unix milliseconds). */
   readonly #revertAt = new Map<string, number>();
   /** For each node that has lost power: this machine's uptime at that moment, in seconds. */
   readonly #bootedAt = new Map<string, number>();
-  readonly #heldSpeakers = new Set<string>();
+  readonly #stoppedSpeakers = new Set<string>();
 
   constructor(state: LabState, folder: LabFolder) {
     this.#state = state;
@@ -87,23 +87,23 @@ class KubeletSimulator {
     for (const host of hostsOf(this.#state.nodeCount, this.#state.ipv6Only)) {
       if (host.pods && host.name !== BACKEND_HOST) this.#addNode(host);
     }
-    void this.#api.follow<Node>("/api/v1/nodes", (event) => this.#noteNode(event));
-    void this.#api.follow<Pod>("/api/v1/pods", (event) => this.#notePod(event));
+    void this.#api.watchForever<Node>("/api/v1/nodes", (event) => this.#onNodeEvent(event));
+    void this.#api.watchForever<Pod>("/api/v1/pods", (event) => this.#onPodEvent(event));
   }
 
-  async obey(order: KubeletCommand): Promise<void> {
-    if (order.kind === "ping") return;
-    const reporter = this.#reporters.get(order.node);
-    if (!reporter) throw new Error(`there is no node ${order.node}`);
-    if (order.kind === "reach") {
-      reporter.reachable = order.on;
-      if (order.on) await this.#resume(order.node, reporter);
-    } else if (order.kind === "kernelStopped") {
-      this.#bootedAt.set(order.node, uptime());
-    } else if (order.kind === "power") {
-      await this.#setPower(order.node, reporter, order.on);
+  async handleCommand(command: KubeletCommand): Promise<void> {
+    if (command.kind === "ping") return;
+    const reporter = this.#reporters.get(command.node);
+    if (!reporter) throw new Error(`there is no node ${command.node}`);
+    if (command.kind === "reach") {
+      reporter.reachable = command.on;
+      if (command.on) await this.#resume(command.node, reporter);
+    } else if (command.kind === "kernelStopped") {
+      this.#bootedAt.set(command.node, uptime());
+    } else if (command.kind === "power") {
+      await this.#setPower(command.node, reporter, command.on);
     } else {
-      await this.#commandSpeaker(order.node, order.action);
+      await this.#commandSpeaker(command.node, command.action);
     }
   }
 
@@ -118,14 +118,14 @@ class KubeletSimulator {
     this.#backends.get(node)?.powerOff();
     for (const [uid, pod] of this.#pods) {
       if (pod.spec.nodeName !== node) continue;
-      this.#powerCuts.set(uid, (this.#powerCuts.get(uid) ?? 0) + 1);
+      this.#powerLosses.set(uid, (this.#powerLosses.get(uid) ?? 0) + 1);
       void this.#programs.get(uid)?.stop(0);
     }
   }
 
   async #resume(node: string, reporter: NodeStatusReporter): Promise<void> {
     await reporter.resume();
-    this.#playNode(node);
+    this.#queueSyncOfNode(node);
   }
 
   async #commandSpeaker(node: string, action: "crash" | "stop" | "start"): Promise<void> {
@@ -133,18 +133,18 @@ class KubeletSimulator {
       const pod = this.#pods.get(uid);
       return pod !== undefined && pod.spec.nodeName === node && componentOf(pod) === "speaker";
     });
-    if (action === "start") this.#heldSpeakers.delete(node);
+    if (action === "start") this.#stoppedSpeakers.delete(node);
     else if (!found) throw new Error(`no speaker runs on ${node}`);
     if (action === "crash" && !found?.[1].kill()) throw new Error(`no speaker runs on ${node}`);
     if (action === "stop") {
-      this.#heldSpeakers.add(node);
+      this.#stoppedSpeakers.add(node);
       await found?.[1].stop(DEFAULT_GRACE_SECONDS * 1000);
     }
-    this.#playNode(node);
+    this.#queueSyncOfNode(node);
   }
 
-  #playNode(node: string): void {
-    for (const [uid, pod] of this.#pods) if (pod.spec.nodeName === node) this.#play(uid);
+  #queueSyncOfNode(node: string): void {
+    for (const [uid, pod] of this.#pods) if (pod.spec.nodeName === node) this.#queueSync(uid);
   }
 
   #addNode(host: Host): void {
@@ -159,33 +159,33 @@ class KubeletSimulator {
     inNetworkNamespace(namespaceOf(this.#state.name, host.name), () => server.listen(KUBELET_PORT));
   }
 
-  #noteNode(event: WatchEvent<Node>): void {
+  #onNodeEvent(event: WatchEvent<Node>): void {
     const name = event.object.metadata.name;
     if (event.type === "DELETED") this.#nodes.delete(name);
     else this.#nodes.set(name, event.object);
     void this.#reporters.get(name)?.observe(event.object);
-    for (const [uid, pod] of this.#pods) if (pod.spec.nodeName === undefined) this.#play(uid);
+    for (const [uid, pod] of this.#pods) if (pod.spec.nodeName === undefined) this.#queueSync(uid);
   }
 
-  #notePod(event: WatchEvent<Pod>): void {
+  #onPodEvent(event: WatchEvent<Pod>): void {
     const uid = event.object.metadata.uid ?? "";
     if (event.type === "DELETED") this.#pods.delete(uid);
     else this.#pods.set(uid, event.object);
     if (event.type === "DELETED") this.#bound.delete(uid);
-    this.#play(uid);
+    this.#queueSync(uid);
   }
 
   /**
    * Processes the pod. This never happens twice at the same time. If the pod changes meanwhile,
    * it's processed again.
    */
-  #play(uid: string): void {
-    if (this.#turns.has(uid)) {
-      this.#turns.set(uid, true);
+  #queueSync(uid: string): void {
+    if (this.#syncing.has(uid)) {
+      this.#syncing.set(uid, true);
       return;
     }
-    this.#turns.set(uid, false);
-    void this.#turn(uid)
+    this.#syncing.set(uid, false);
+    void this.#syncPod(uid)
       .catch((error: unknown) => {
         // Another program did it first, or the API server is down.
         if (!(error instanceof ApiError && (error.status === 404 || error.status === 409))) {
@@ -193,22 +193,22 @@ class KubeletSimulator {
             `${this.#pods.get(uid)?.metadata.name ?? uid}: ` +
               `${error instanceof Error ? error.message : String(error)}`,
           );
-          setTimeout(() => this.#play(uid), RETRY_MS);
+          setTimeout(() => this.#queueSync(uid), RETRY_MS);
         }
       })
       .finally(() => {
-        const again = this.#turns.get(uid);
-        this.#turns.delete(uid);
-        if (again) this.#play(uid);
+        const again = this.#syncing.get(uid);
+        this.#syncing.delete(uid);
+        if (again) this.#queueSync(uid);
       });
   }
 
-  async #turn(uid: string): Promise<void> {
+  async #syncPod(uid: string): Promise<void> {
     const pod = this.#pods.get(uid);
     if (!pod) return this.#clear(uid, 0);
     if (pod.spec.nodeName === undefined) return this.#bind(uid, pod);
     const reporter = this.#reporters.get(pod.spec.nodeName);
-    if (!reporter?.speaks || pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") {
+    if (!reporter?.online || pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") {
       return;
     }
     if (pod.metadata.deletionTimestamp !== undefined) return this.#end(uid, pod, pod.spec.nodeName);
@@ -257,7 +257,7 @@ class KubeletSimulator {
       const kubeconfig =
         volumes && (await mountToken(this.#api, this.#folder, pod).catch(console.log));
       if (!volumes || !kubeconfig) {
-        setTimeout(() => this.#play(uid), RETRY_MS);
+        setTimeout(() => this.#queueSync(uid), RETRY_MS);
         return false;
       }
       running = new PodProgram({
@@ -269,11 +269,11 @@ class KubeletSimulator {
         volumes,
         processes: this.#processes,
         bootedAt: () => this.#bootedAt.get(host.name),
-        changed: () => this.#play(uid),
+        changed: () => this.#queueSync(uid),
       });
       this.#programs.set(uid, running);
     }
-    if (!(componentOf(pod) === "speaker" && this.#heldSpeakers.has(host.name))) running.start();
+    if (!(componentOf(pod) === "speaker" && this.#stoppedSpeakers.has(host.name))) running.start();
     return true;
   }
 
@@ -284,9 +284,9 @@ class KubeletSimulator {
     const view = {
       ips: program ? ipsOf(host) : (this.#backends.get(host.name)?.addressesOf(uid) ?? []),
       ready: wantsReady && (program?.ready ?? true),
-      restarts: program?.restarts ?? this.#powerCuts.get(uid) ?? 0,
+      restarts: program?.restarts ?? this.#powerLosses.get(uid) ?? 0,
     };
-    if (statusSays(pod, view) && !this.#mayRevert(uid, pod, view.ready)) return;
+    if (statusMatches(pod, view) && !this.#mayRevert(uid, pod, view.ready)) return;
     this.#revertAt.delete(uid);
     await this.#api.call(
       "PATCH",
@@ -306,7 +306,7 @@ class KubeletSimulator {
     const at = this.#revertAt.get(uid) ?? Date.now() + REVERT_MS;
     this.#revertAt.set(uid, at);
     if (Date.now() >= at) return true;
-    setTimeout(() => this.#play(uid), at - Date.now());
+    setTimeout(() => this.#queueSync(uid), at - Date.now());
     return false;
   }
 
@@ -316,7 +316,7 @@ class KubeletSimulator {
     const sleepMs = (pod.spec.containers[0]?.lifecycle?.preStop?.sleep?.seconds ?? 0) * 1000;
     if (!this.#programs.has(uid)) await pause(Math.min(graceMs, Math.max(DRAIN_MS, sleepMs)));
     // The node lost power during the drain. When it's restored, this step is repeated.
-    if (this.#reporters.get(node)?.speaks !== true) return;
+    if (this.#reporters.get(node)?.online !== true) return;
     await this.#clear(uid, graceMs);
     await this.#api.call("DELETE", pathOf(pod), { gracePeriodSeconds: 0, preconditions: { uid } });
   }
@@ -324,7 +324,7 @@ class KubeletSimulator {
   async #clear(uid: string, graceMs: number): Promise<void> {
     await this.#programs.get(uid)?.stop(graceMs);
     this.#programs.delete(uid);
-    this.#powerCuts.delete(uid);
+    this.#powerLosses.delete(uid);
     this.#revertAt.delete(uid);
     unmountVolumes(this.#folder.path, uid);
     for (const backends of this.#backends.values()) await backends.release(uid);
@@ -344,7 +344,7 @@ function listen(simulator: KubeletSimulator, path: string): void {
       .on("data", (chunk: string) => (text += chunk))
       .on("end", () => {
         void Promise.resolve()
-          .then(() => simulator.obey(JSON.parse(text) as KubeletCommand))
+          .then(() => simulator.handleCommand(JSON.parse(text) as KubeletCommand))
           .then(
             () => response.end("{}"),
             (error: unknown) =>

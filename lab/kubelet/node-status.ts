@@ -26,7 +26,7 @@ export class NodeStatusReporter {
   }
 
   /** Whether a kubelet on this node could reach the API server. */
-  get speaks(): boolean {
+  get online(): boolean {
     return this.powered && this.reachable;
   }
 
@@ -34,7 +34,7 @@ export class NodeStatusReporter {
   async run(kubeletVersion: string): Promise<never> {
     while (!(await this.#try(() => this.register(kubeletVersion)))) await pause(200);
     for (;;) {
-      const renewed = !this.speaks || (await this.#try(() => this.#renew()));
+      const renewed = !this.online || (await this.#try(() => this.#renew()));
       // After an outage of the API server, the Node must not become unknown.
       await pause(renewed ? LEASE_RENEWAL_MS : LEASE_RETRY_MS);
     }
@@ -42,14 +42,14 @@ export class NodeStatusReporter {
 
   /** Reports the Node as Ready again after the node controller changed that. */
   async observe(node: Node): Promise<void> {
-    if (this.speaks && !isConditionTrue(node, "Ready")) await this.#try(() => this.#sayReady());
+    if (this.online && !isConditionTrue(node, "Ready")) await this.#try(() => this.#reportReady());
   }
 
   /** Called when the power or the network is back. */
   async resume(): Promise<void> {
     await this.#try(async () => {
       await this.#renew();
-      await this.#sayReady();
+      await this.#reportReady();
     });
   }
 
@@ -115,7 +115,7 @@ export class NodeStatusReporter {
     });
   }
 
-  async #sayReady(): Promise<void> {
+  async #reportReady(): Promise<void> {
     await this.#patchStatus({ conditions: [this.#ready()] });
   }
 

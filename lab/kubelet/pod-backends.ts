@@ -12,7 +12,7 @@ import { byFamily, type Host, POD_PREFIX_LENGTH, namespaceOf } from "../cluster/
 import { nsenterArgv, type ProcessTable } from "../cluster/processes.ts";
 import { podsHost } from "../cluster/topology.ts";
 import { NODE } from "../programs.ts";
-import type { BackendEndpoint, BackendOrder } from "./backend-server.ts";
+import type { BackendEndpoint, BackendCommand } from "./backend-server.ts";
 
 const run = promisify(execFile);
 
@@ -51,7 +51,7 @@ export function spawnBackendServer(
   // Writing to a killed server fails here. Its exit is handled separately.
   child.stdin.on("error", () => undefined);
   child.on("error", () => undefined);
-  if (child.pid !== undefined) processes.remember(name, child.pid, argv);
+  if (child.pid !== undefined) processes.register(name, child.pid, argv);
   return child;
 }
 
@@ -86,22 +86,22 @@ export class PodBackends {
    * @throws Error when the node has no free address.
    */
   serve(uid: string, pod: string, ports: PodPorts, preferred?: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       if (this.#placed.has(uid)) return;
       const number = this.#freeNumber(preferred);
       await this.#addAddresses([number]);
       this.#placed.set(uid, { number, pod, ports });
-      await this.#order();
+      await this.#sendEndpoints();
     });
   }
 
   /** Stops answering for a pod, and removes its addresses. */
   release(uid: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const placed = this.#placed.get(uid);
       if (!placed) return;
       this.#placed.delete(uid);
-      await this.#order();
+      await this.#sendEndpoints();
       await this.#ip(this.#addressLines("del", placed.number)).catch(() => undefined);
     });
   }
@@ -114,9 +114,9 @@ export class PodBackends {
 
   powerOn(): Promise<void> {
     this.#powered = true;
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       await this.#addAddresses([...this.#placed.values()].map((placed) => placed.number));
-      await this.#order();
+      await this.#sendEndpoints();
     });
   }
 
@@ -124,20 +124,20 @@ export class PodBackends {
    * One change at a time: an address exists before a server listens on it, and is removed before
    * another pod gets it.
    */
-  #inTurn(change: () => Promise<void>): Promise<void> {
+  #serialize(change: () => Promise<void>): Promise<void> {
     const done = this.#last.then(change);
     this.#last = done.catch(() => undefined);
     return done;
   }
 
-  async #order(): Promise<void> {
+  async #sendEndpoints(): Promise<void> {
     if (!this.#powered || (!this.#server && this.#placed.size === 0)) return;
     this.#server ??= this.#startServer();
     this.#sequence += 1;
-    const order: BackendOrder = { sequence: this.#sequence, endpoints: this.#endpoints() };
-    const served = new Promise<void>((resolve) => this.#waiting.set(order.sequence, resolve));
-    this.#server.stdin?.write(`${JSON.stringify(order)}\n`);
-    const budget = setTimeout(() => this.#settle(order.sequence), LISTEN_BUDGET_MS);
+    const command: BackendCommand = { sequence: this.#sequence, endpoints: this.#endpoints() };
+    const served = new Promise<void>((resolve) => this.#waiting.set(command.sequence, resolve));
+    this.#server.stdin?.write(`${JSON.stringify(command)}\n`);
+    const budget = setTimeout(() => this.#settle(command.sequence), LISTEN_BUDGET_MS);
     await served;
     clearTimeout(budget);
   }
@@ -154,7 +154,7 @@ export class PodBackends {
     child.on("exit", () => {
       if (this.#server !== child) return;
       this.#server = undefined;
-      setTimeout(() => void this.#inTurn(() => this.#order()), 500);
+      setTimeout(() => void this.#serialize(() => this.#sendEndpoints()), 500);
     });
     return child;
   }

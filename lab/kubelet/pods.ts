@@ -169,7 +169,7 @@ export function chooseNode(
     return nodes.find((node) => node.metadata.name === requested)?.metadata.name;
   }
   const selector = Object.entries(pod.spec.nodeSelector ?? {});
-  const fitting = nodes.filter((node) => {
+  const feasible = nodes.filter((node) => {
     const repelled =
       node.spec?.unschedulable === true ||
       (node.spec?.taints ?? []).some((taint) => taint.effect !== "PreferNoSchedule");
@@ -180,7 +180,7 @@ export function chooseNode(
     );
   });
   const owner = ownerOf(pod);
-  const counted = fitting.map((node) => {
+  const counted = feasible.map((node) => {
     const here = placed
       .filter((other) => other.node === node.metadata.name)
       .map((other) => other.pod);
@@ -196,14 +196,14 @@ export function chooseNode(
 }
 
 /** The state of the pod according to its status. */
-export interface PodView {
+export interface PodState {
   readonly ips: readonly string[];
   readonly ready: boolean;
   readonly restarts: number;
 }
 
 /** Whether the status is the one that the kubelet last sent. Others change only `Ready`. */
-export function statusSays(pod: Pod, view: PodView): boolean {
+export function statusMatches(pod: Pod, view: PodState): boolean {
   return (
     pod.status?.phase === "Running" &&
     isConditionTrue(pod, "ContainersReady") === view.ready &&
@@ -213,7 +213,7 @@ export function statusSays(pod: Pod, view: PodView): boolean {
 }
 
 /** The patch that a kubelet would send for a running pod. */
-export function runningStatus(pod: Pod, host: Host, view: PodView, now: string): unknown {
+export function runningStatus(pod: Pod, host: Host, view: PodState, now: string): unknown {
   const startTime = pod.status?.startTime ?? now;
   const condition = (type: string, status: boolean): unknown => {
     const before = pod.status?.conditions?.find((other) => other.type === type);

@@ -34,7 +34,7 @@ export interface CaptureOptions {
   readonly filter: string;
   readonly folder: string;
   /** eth0 when left out. */
-  readonly card?: string;
+  readonly device?: string;
   /** Bytes to keep of each frame. With a small value, tcpdump's buffer holds a long burst. */
   readonly snapLength?: number;
 }
@@ -55,7 +55,7 @@ export async function startCapture(options: CaptureOptions): Promise<Capture> {
   const argv = [
     programPath("tcpdump"),
     "-i",
-    options.card ?? "eth0",
+    options.device ?? "eth0",
     "-U",
     "-Z",
     "root",

@@ -103,7 +103,7 @@ export async function answererOtherThan(
 const QUIET_MS = 3000;
 
 /** Only this node answers and leads for some time. It must answer at the start and at the end. */
-export async function expectStays(
+export async function expectLeaderStays(
   lab: Lab,
   {
     name,

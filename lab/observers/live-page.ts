@@ -52,7 +52,10 @@ export class LivePage {
   }
 
   /** Opens the page of a server in this process. `close` also closes the server. */
-  static async of(server: { readonly url: string; close(): Promise<void> }): Promise<LivePage> {
+  static async openServer(server: {
+    readonly url: string;
+    close(): Promise<void>;
+  }): Promise<LivePage> {
     return new LivePage(await Browser.open(undefined, server.url), () => server.close());
   }
 

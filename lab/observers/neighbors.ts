@@ -8,7 +8,7 @@ import { WITHIN } from "./observe.ts";
  * MACs in the answers to the client's neighbor solicitation, in lower case. Empty if there was no
  * answer.
  */
-export async function askNeighbors(lab: Lab, address: string): Promise<string[]> {
+export async function solicitNeighbors(lab: Lab, address: string): Promise<string[]> {
   // Without -1, it waits for all answers to each request.
   const { stdout } = await lab.exec(CLIENT, [
     "ndisc6",
@@ -28,11 +28,11 @@ export async function askNeighbors(lab: Lab, address: string): Promise<string[]>
 }
 
 /** Waits until exactly this node's MAC answers. */
-export async function expectNeighbor(lab: Lab, address: string, node: string): Promise<void> {
+export async function expectNdpAnswerFrom(lab: Lab, address: string, node: string): Promise<void> {
   const mac = await lab.nodeMac(node);
   await eventually(
     async () => {
-      const macs = [...new Set(await askNeighbors(lab, address))];
+      const macs = [...new Set(await solicitNeighbors(lab, address))];
       assert.deepEqual(
         macs,
         [mac],

@@ -75,7 +75,10 @@ export async function addressesOfAll(lab: Lab): Promise<Map<string, string | und
 }
 
 /** Herald's condition on a Service; undefined while there is none. */
-export async function assignmentOf(lab: Lab, name: string): Promise<ConditionView | undefined> {
+export async function assignedConditionOf(
+  lab: Lab,
+  name: string,
+): Promise<ConditionView | undefined> {
   return (await serviceOf(lab, name)).status.conditions?.find(
     ({ type }) => type === "metallb.io/AddressAssigned",
   );
@@ -97,7 +100,7 @@ export async function expectRefusal(
 ): Promise<void> {
   await eventually(
     async () => {
-      const condition = await assignmentOf(lab, name);
+      const condition = await assignedConditionOf(lab, name);
       assert.deepEqual(
         [condition?.status, condition?.reason],
         [expected.status, expected.reason],

@@ -39,7 +39,7 @@ async function openNewConnections(): Promise<void> {
     if (isEnding) return;
     const sentAt = Date.now();
     if (load.forgetsNeighbors) forgetNeighbors();
-    for (const address of load.addresses) void visit(address, sentAt);
+    for (const address of load.addresses) void useNewConnection(address, sentAt);
     await sleep(1000 / load.perSecond);
   }
 }
@@ -51,7 +51,7 @@ function forgetNeighbors(): void {
   spawnSync("ip", ["neigh", "flush", "all", ...states.flatMap((state) => ["nud", state])]);
 }
 
-async function visit(address: string, sentAt: number): Promise<void> {
+async function useNewConnection(address: string, sentAt: number): Promise<void> {
   const connection = dial(address);
   let error = await connection.established(load.timeoutMs);
   for (let count = 0; count < load.requests && error === undefined; count++) {
@@ -66,14 +66,14 @@ async function keepOpen(slot: number): Promise<void> {
   const address = load.addresses[slot % load.addresses.length] ?? "";
   await sleep((slot / load.openConnections) * load.pauseMs);
   for (;;) {
-    await converse(address, slot);
+    await useOpenConnection(address, slot);
     if (isEnding) return;
     await sleep(load.pauseMs);
   }
 }
 
 /** Uses one connection until it fails, or until the end. */
-async function converse(address: string, slot: number): Promise<void> {
+async function useOpenConnection(address: string, slot: number): Promise<void> {
   const connection = dial(address);
   let error = await connection.established(RECONNECT_MS);
   for (let hasWorked = false; ; hasWorked = true) {

@@ -82,7 +82,7 @@ export interface Attempt {
 }
 
 /** Timeout on a busy machine. */
-const PATIENCE_MS = 180_000;
+const LONG_TIMEOUT_MS = 180_000;
 /** The share of `udpPerSecond` that must get answers. On a busy machine, the client sends less. */
 const MIN_UDP_SHARE = 0.2;
 
@@ -123,12 +123,12 @@ export class Traffic {
    *
    * @throws Error after the timeout
    */
-  async untilServed(timeoutMs = PATIENCE_MS): Promise<void> {
+  async untilServed(timeoutMs = LONG_TIMEOUT_MS): Promise<void> {
     const { addresses, perSecond, udpPerSecond, quietMs } = this.#load;
     const count = Math.ceil((quietMs / 1000) * perSecond) * addresses.length;
     const minUdpAnswers = MIN_UDP_SHARE * (quietMs / 1000) * udpPerSecond * addresses.length;
     const since = Date.now();
-    await this.#program.until(() => this.results(since).opened.length >= count, PATIENCE_MS);
+    await this.#program.until(() => this.results(since).opened.length >= count, LONG_TIMEOUT_MS);
     await eventually(
       () => {
         const failed = this.results(since).opened.slice(-count).filter(hasFailed);
@@ -151,7 +151,7 @@ export class Traffic {
       const recent = lines.filter(({ slot, sentAt }) => slot !== undefined && sentAt >= since);
       const slots = new Set(recent.filter((each) => !hasFailed(each)).map(({ slot }) => slot));
       return slots.size === this.#load.openConnections;
-    }, PATIENCE_MS);
+    }, LONG_TIMEOUT_MS);
   }
 
   /** @throws AssertionError unless the open connections still work, and none was ever cut. */

@@ -11,7 +11,7 @@ const START = { timeoutMs: 120_000, intervalMs: 50 };
 /** The width of a row with one character per connection. */
 const ROW_COLUMNS = 41;
 
-export interface FailoverScene {
+export interface FailoverSetup {
   readonly client: Client;
   /** The name of each node, by its MAC address in lower case. */
   readonly nodes: ReadonlyMap<string, string>;
@@ -34,9 +34,9 @@ export interface Failover {
  *
  * @throws Error if they don't work before, or don't within two minutes after.
  */
-export async function showFailover(scene: FailoverScene): Promise<Failover> {
-  const { client, unplug } = scene;
-  const node = await poll(() => isCalm(client) && leaderOf(scene), {
+export async function showFailover(setup: FailoverSetup): Promise<Failover> {
+  const { client, unplug } = setup;
+  const node = await poll(() => isCalm(client) && leaderOf(setup), {
     ...START,
     what: "the Service to answer all requests",
   });
@@ -44,7 +44,7 @@ export async function showFailover(scene: FailoverScene): Promise<Failover> {
   console.log(`\nEach character is a new connection to the Service:  ${legend}\n`);
   const unpluggedAt = await unplug(node);
   printRow(-1, await attemptsOfSecond(client, unpluggedAt, -1), `${node} announces the VIP`);
-  const attempts = await followFailover(scene, node, unpluggedAt);
+  const attempts = await followFailover(setup, node, unpluggedAt);
   return { node, unpluggedAt, attempts };
 }
 
@@ -60,13 +60,13 @@ export function resultOf({ node, unpluggedAt, attempts }: Failover): string {
 }
 
 async function followFailover(
-  scene: FailoverScene,
+  setup: FailoverSetup,
   node: string,
   unpluggedAt: number,
 ): Promise<Attempt[]> {
   const notes = new Map([[0, `${node} loses power`]]);
   const watch = setInterval(() => {
-    const leader = leaderOf(scene);
+    const leader = leaderOf(setup);
     if (leader === undefined || leader === node) return;
     clearInterval(watch);
     const second = Math.floor((Date.now() - unpluggedAt) / 1000);
@@ -75,7 +75,7 @@ async function followFailover(
   try {
     const rows: Attempt[][] = [];
     for (let second = 0; second < MAX_SECONDS; second++) {
-      const row = await attemptsOfSecond(scene.client, unpluggedAt, second);
+      const row = await attemptsOfSecond(setup.client, unpluggedAt, second);
       printRow(second, row, notes.get(second));
       rows.push(row);
       const latest = rows.slice(-CALM_SECONDS);
@@ -110,7 +110,7 @@ function areAllAnswered(attempts: readonly Attempt[]): boolean {
 }
 
 /** The node to which the client sends its packets for the VIP. */
-function leaderOf({ client, nodes }: FailoverScene): string | undefined {
+function leaderOf({ client, nodes }: FailoverSetup): string | undefined {
   return nodes.get(client.cachedMac() ?? "");
 }
 

@@ -15,14 +15,14 @@ export class LabPlayground implements Playground {
   }
 
   unplug(node: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       await this.#lab.powerOff(node);
       this.#unplugged.add(node);
     });
   }
 
   plugIn(node: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       await this.#lab.restore(node);
       this.#unplugged.delete(node);
     });
@@ -33,7 +33,7 @@ export class LabPlayground implements Playground {
   }
 
   /** One change at a time, however fast the user clicks. */
-  #inTurn(change: () => Promise<void>): Promise<void> {
+  #serialize(change: () => Promise<void>): Promise<void> {
     const done = this.#lastChange.then(change);
     this.#lastChange = done.catch(() => undefined);
     return done;

@@ -1,6 +1,6 @@
 /**
  * `npm start`: a playground on the lab. This process stays on your machine, and owns two ports and
- * one directory there. Everything else runs below `scene.ts`, in new namespaces, and ends with it.
+ * one directory there. Everything else runs below `inside.ts`, in new namespaces, and ends with it.
  *
  * Usage: `node main.ts [--keep | --no-keep]`
  */
@@ -24,9 +24,9 @@ const isRoot = process.getuid?.() === 0;
 mkdirSync(cacheFolder(), { recursive: true });
 const folder = mkdtempSync(join(cacheFolder(), "playground-"));
 try {
-  const scene = startScene();
-  writeEnterScript(scene);
-  process.exitCode = await supervise(scene);
+  const child = startChild();
+  writeEnterScript(child);
+  process.exitCode = await supervise(child);
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }
@@ -35,12 +35,12 @@ try {
  * The scene is process 1 of its PID namespace. When it ends, the kernel ends all other processes
  * there, and removes their networks and their /run.
  */
-function startScene(): ChildProcess {
+function startChild(): ChildProcess {
   const asRoot = isRoot ? [] : ["--user", "--map-root-user"];
   const namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const withOwnRun = ["sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "-"];
-  const scene = [NODE, join(import.meta.dirname, "scene.ts"), folder, values.keep ? "keep" : "end"];
-  return spawn("unshare", [...asRoot, ...namespaces, ...withOwnRun, ...scene], {
+  const argv = [NODE, join(import.meta.dirname, "inside.ts"), folder, values.keep ? "keep" : "end"];
+  return spawn("unshare", [...asRoot, ...namespaces, ...withOwnRun, ...argv], {
     // Ctrl+C reaches only this process.
     detached: true,
     stdio: ["ignore", "inherit", "inherit", "ipc"],
@@ -69,22 +69,22 @@ function withoutProxies(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 }
 
 /** Returns the exit code, when all processes of the scene have ended. */
-async function supervise(scene: ChildProcess): Promise<number> {
+async function supervise(child: ChildProcess): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
-      if (scene.connected) scene.disconnect();
+      if (child.connected) child.disconnect();
     });
   }
-  scene.once("message", () => void sendPorts(scene));
-  const [code] = (await once(scene, "exit")) as [number | null];
+  child.once("message", () => void sendPorts(child));
+  const [code] = (await once(child, "exit")) as [number | null];
   return code ?? 128 + constants.signals.SIGKILL;
 }
 
 /** A socket stays in the network namespace where it was opened, whichever process uses it. */
-async function sendPorts(scene: ChildProcess): Promise<void> {
+async function sendPorts(child: ChildProcess): Promise<void> {
   for (const name of PORTS) {
     const server = createServer().listen(0, "127.0.0.1");
     await once(server, "listening");
-    scene.send(name, server, () => server.close());
+    child.send(name, server, () => server.close());
   }
 }

@@ -1,6 +1,11 @@
 /** Clients that use Services all the time. */
 import assert from "node:assert/strict";
 import { eventually } from "../../lab/eventually.ts";
+import {
+  AnswerWatch,
+  type AnswersSeen,
+  leaderSequenceOf,
+} from "../../lab/observers/answer-watch.ts";
 import type { Leadership } from "../../lab/observers/leaders.ts";
 import { metricOf } from "../../lab/observers/metrics.ts";
 import { untilAnswerFrom } from "../../lab/observers/observe.ts";
@@ -10,7 +15,6 @@ import {
   Traffic,
   type TrafficResults,
 } from "../../lab/observers/traffic.ts";
-import { AnswerWatch, type AnswersSeen, turnsOf } from "../../lab/outages/answer-watch.ts";
 import type { KindLab } from "./kind-lab.ts";
 
 /** The leaders, by name of the Service. */
@@ -115,7 +119,9 @@ export class Clients {
           name,
           attempts,
           answers,
-          turns: turnsOf(answers.begun, CONTEST_LIMIT_MS).map((mac) => nodes.get(mac) ?? mac),
+          turns: leaderSequenceOf(answers.macChanges, CONTEST_LIMIT_MS).map(
+            (mac) => nodes.get(mac) ?? mac,
+          ),
         };
       }),
     );

@@ -42,10 +42,10 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
   });
 
   test("never ends a process that took over a remembered pid", async () => {
-    const cluster = await Cluster.create(name, 1, { stays: false });
+    const cluster = await Cluster.create(name, 1, { persistent: false });
     const bystander = spawn("sleep", ["60"]);
     const pid = bystander.pid ?? 0;
-    const record = cluster.processes.remember("unrelated", pid, ["sleep"]);
+    const record = cluster.processes.register("unrelated", pid, ["sleep"]);
     expect(record).toBeDefined();
     // A record of an ended process whose number the kernel has used again.
     const { writeFileSync } = await import("node:fs");

@@ -7,6 +7,7 @@ import { AuditLog } from "../../../bench/scaling/audit-log.ts";
 import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
+import { AnswerWatch, type AnswersSeen } from "../../../lab/observers/answer-watch.ts";
 import { expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
 import {
   WITHIN,
@@ -17,7 +18,6 @@ import {
   expectSilence,
   l2StatusesOf,
 } from "../../../lab/observers/observe.ts";
-import { AnswerWatch, type AnswersSeen } from "../../../lab/outages/answer-watch.ts";
 import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";

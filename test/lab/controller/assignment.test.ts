@@ -5,7 +5,7 @@ import {
   WITHIN,
   addressOf,
   addressesOfAll,
-  assignmentOf,
+  assignedConditionOf,
   eventsOf,
   expectAddress,
   expectRefusal,
@@ -198,7 +198,7 @@ describeOnLab(
       ]);
       await expectAddress(lab(), "outside", "172.20.250.17");
       await eventually(
-        async () => assert.equal((await assignmentOf(lab(), "outside"))?.reason, "Assigned"),
+        async () => assert.equal((await assignedConditionOf(lab(), "outside"))?.reason, "Assigned"),
         { ...WITHIN, what: "the condition says that the request is fulfilled" },
       );
     });
@@ -230,7 +230,7 @@ describeOnLab(
           const found = await serviceOf(lab(), "holder");
           assert.deepEqual(found.status.loadBalancer, {});
           assert.equal(found.metadata.annotations?.[POOL_ANNOTATION], undefined);
-          assert.equal(await assignmentOf(lab(), "holder"), undefined);
+          assert.equal(await assignedConditionOf(lab(), "holder"), undefined);
         },
         { ...WITHIN, what: "nothing of Herald's is left on the ClusterIP Service" },
       );

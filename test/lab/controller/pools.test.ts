@@ -11,7 +11,7 @@ import {
   type ConditionView,
   WITHIN,
   addressOf,
-  assignmentOf,
+  assignedConditionOf,
   eventsOf,
   expectAddress,
   expectRefusal,
@@ -91,7 +91,7 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
       await lab().kubectl(["annotate", "service", "web", "-n", "default", "metallb.io/later=yes"]);
       await eventually(
         async () =>
-          expect((await assignmentOf(lab(), "web"))?.message).toContain("metallb.io/later"),
+          expect((await assignedConditionOf(lab(), "web"))?.message).toContain("metallb.io/later"),
         { ...WITHIN, what: "a reconciliation" },
       );
       await expectAddress(lab(), "web", VIP);

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
 import {
-  type LeadingController,
-  leadingController,
+  type ActiveController,
+  activeController,
   signalProgram,
 } from "../../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../../lab/eventually.ts";
@@ -146,10 +146,10 @@ describeOnLab(
   },
 );
 
-function settledController(lab: Lab): Promise<LeadingController> {
+function settledController(lab: Lab): Promise<ActiveController> {
   return eventually(
     async () => {
-      const leading = await leadingController(lab);
+      const leading = await activeController(lab);
       assert.ok(leading !== undefined, "no controller has the Lease");
       const ready = await lab.kubectl([
         "get",
@@ -172,10 +172,10 @@ function settledController(lab: Lab): Promise<LeadingController> {
  * Waits until another process leads. It can be either replica: the stopped one restarts within a
  * second, and can get the Lease before the standby.
  */
-function otherController(lab: Lab, old: LeadingController): Promise<LeadingController> {
+function otherController(lab: Lab, old: ActiveController): Promise<ActiveController> {
   return eventually(
     async () => {
-      const leading = await leadingController(lab);
+      const leading = await activeController(lab);
       assert.ok(
         leading !== undefined && leading.identity !== old.identity,
         `${leading?.identity ?? "nobody"} holds it, after ${old.identity}`,
@@ -187,7 +187,7 @@ function otherController(lab: Lab, old: LeadingController): Promise<LeadingContr
 }
 
 /** Prints which of the two took over. */
-function whichOf(old: LeadingController, next: LeadingController): string {
+function whichOf(old: ActiveController, next: ActiveController): string {
   return next.pod === old.pod ? `${next.pod}, started again,` : `the standby ${next.pod}`;
 }
 
@@ -197,7 +197,7 @@ let served = 0;
  * A new Service gets an address, and the event about it comes from this controller, which still
  * leads.
  */
-async function expectServedBy(lab: Lab, leader: LeadingController): Promise<void> {
+async function expectServedBy(lab: Lab, leader: ActiveController): Promise<void> {
   const name = `served${++served}`;
   await lab.apply(service({ name, annotations: { "metallb.io/address-pool": "spare" } }));
   await expectAddress(lab, name);
@@ -214,7 +214,7 @@ async function expectServedBy(lab: Lab, leader: LeadingController): Promise<void
       ]);
       assert.equal(host, leader.pod);
       assert.equal(
-        (await leadingController(lab))?.identity,
+        (await activeController(lab))?.identity,
         leader.identity,
         "still the same holder",
       );

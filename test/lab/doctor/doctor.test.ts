@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { STRANGER } from "../../../lab/cluster/herald-workloads.ts";
+import { UNRELATED_APP } from "../../../lab/cluster/herald-workloads.ts";
 import { labFolder } from "../../../lab/cluster/state.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
@@ -367,8 +367,8 @@ describeOnLab(
       expect(await lab().herald(["bundle", "--filename", file])).toMatchObject({ code: 0 });
       const { stdout } = await lab().exec("control", ["zcat", file]);
       expect(stdout).toContain("logs/speaker-");
-      expect(stdout).not.toContain(STRANGER.secret);
-      expect(stdout).not.toContain(STRANGER.name);
+      expect(stdout).not.toContain(UNRELATED_APP.secret);
+      expect(stdout).not.toContain(UNRELATED_APP.name);
     });
 
     test("reports Services left unannounced after Herald's loadBalancerClass changed", async () => {

@@ -15,7 +15,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { kubeProxyArgv } from "../../../lab/cluster/control-plane.ts";
 import type { HeraldOptions } from "../../../lab/cluster/herald-workloads.ts";
-import { type Host, type HostLinks, hostsOf } from "../../../lab/cluster/hosts.ts";
+import { type Host, type PodAddresses, hostsOf } from "../../../lab/cluster/hosts.ts";
 import { ProcessTable } from "../../../lab/cluster/processes.ts";
 import { labFolder } from "../../../lab/cluster/state.ts";
 import { addressCommands } from "../../../lab/cluster/topology.ts";
@@ -34,7 +34,7 @@ export const SECOND_MAC = "02:00:ac:14:01:0b";
 
 /** scripts/setup unpacks the kernel here. */
 const KERNEL = join(cacheFolder(), "guest-1");
-const HOST = hostsOf(1).find(({ name }) => name === GUEST) as Host & { pods: HostLinks };
+const HOST = hostsOf(1).find(({ name }) => name === GUEST) as Host & { pods: PodAddresses };
 /** The guest takes commands at its address in the pod network, which no test disconnects. */
 const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
 

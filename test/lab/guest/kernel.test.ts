@@ -7,7 +7,7 @@ import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { answererOtherThan } from "../../../lab/observers/leaders.ts";
-import { expectNeighbor } from "../../../lab/observers/neighbors.ts";
+import { expectNdpAnswerFrom } from "../../../lab/observers/neighbors.ts";
 import {
   WITHIN,
   eventsOf,
@@ -85,7 +85,10 @@ describeWithGuest("a node", LAB, (lab, guest) => {
   /** Only this node answers ARP and NDP, and the client connects. */
   async function untilServes(node: string, name: Exclude<Name, "vlan">): Promise<void> {
     const [ipv4, ipv6] = VIPS[name];
-    await Promise.all([expectLeader(lab(), name, ipv4, node), expectNeighbor(lab(), ipv6, node)]);
+    await Promise.all([
+      expectLeader(lab(), name, ipv4, node),
+      expectNdpAnswerFrom(lab(), ipv6, node),
+    ]);
     await untilConnects(name);
   }
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, beforeEach, onTestFinished, test } from "vitest";
-import { leadingController } from "../../../lab/cluster/herald-processes.ts";
+import { activeController } from "../../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { LATE_ANNOTATION } from "../../../lab/kubelet/pods.ts";
 import type { Lab } from "../../../lab/lab.ts";
@@ -118,7 +118,7 @@ describeOnLab(
     });
 
     test("stops failing clients, also if it ran the VIP, a controller, and the API", async () => {
-      const victim = (await leadingController(lab()))?.node ?? "";
+      const victim = (await activeController(lab()))?.node ?? "";
       const others = lab().nodes.filter((node) => node !== victim);
       await lab().apply(app({ name: "primary", replicas: 1, nodeName: victim }));
       await lab().apply(deployment({ name: "inner", replicas: 3 }));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { expectAnswersMatchStatus, expectStays } from "../../../lab/observers/leaders.ts";
+import { expectAnswersMatchStatus, expectLeaderStays } from "../../../lab/observers/leaders.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import { WITHIN, eventsOf, serviceOf } from "../../../lab/observers/observe.ts";
 import { Traffic } from "../../../lab/observers/traffic.ts";
@@ -112,7 +112,7 @@ describeOnLab(
       await lab().restore(first.node);
       await lab().waitForNode(first.node, "True");
       await expectMembers(lab());
-      await expectStays(lab(), firstOf(after));
+      await expectLeaderStays(lab(), firstOf(after));
       assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), nodesOf(after));
     });
 
@@ -177,7 +177,7 @@ describeOnLab(
       const watch = await watchAnswers(lab(), first);
       await lab().crashSpeaker(first.node);
       await expectMembers(lab());
-      await expectStays(lab(), first);
+      await expectLeaderStays(lab(), first);
       await expectNoMove(lab(), await watch.stop(), { what: "kill -9", node: first.node });
       assert.deepEqual((await traffic.stop()).cuts, []);
       assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), nodesOf(before));
@@ -206,7 +206,7 @@ describeOnLab(
       await lab().restore(first.node);
       await expectMembers(lab());
       const after = await expectAnswersMatchStatus(lab(), NAMES);
-      await expectStays(lab(), firstOf(after));
+      await expectLeaderStays(lab(), firstOf(after));
       assert.notEqual(firstOf(after).node, first.node, "the side with the majority continues");
     });
 
@@ -246,11 +246,11 @@ describeOnLab(
           ),
         { ...WITHIN, what: `${first.node} isn't fresh` },
       );
-      await expectStays(lab(), first);
+      await expectLeaderStays(lab(), first);
       await lab().kubectl(["label", "node", first.node, `${EXCLUDE_LABEL}=`]);
       try {
         const after = await expectMovedFrom(lab(), before, first.node);
-        await expectStays(lab(), firstOf(after));
+        await expectLeaderStays(lab(), firstOf(after));
       } finally {
         await lab().kubectl(["label", "node", first.node, `${EXCLUDE_LABEL}-`]);
       }

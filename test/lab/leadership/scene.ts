@@ -6,15 +6,15 @@ import assert from "node:assert/strict";
 import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { type Leadership, expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
-import { metricOf } from "../../../lab/observers/metrics.ts";
-import { expectAnswerFrom } from "../../../lab/observers/observe.ts";
 import {
   AnswerWatch,
   type AnswersSeen,
-  longestContestMs,
-  turnsOf,
-} from "../../../lab/outages/answer-watch.ts";
+  longestOverlapMs,
+  leaderSequenceOf,
+} from "../../../lab/observers/answer-watch.ts";
+import { type Leadership, expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
+import { expectAnswerFrom } from "../../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 
@@ -150,14 +150,14 @@ export async function expectOneMove(
   seen: AnswersSeen,
   { what, from, to, longestGapMs = 4000 }: Move,
 ): Promise<void> {
-  const contest = longestContestMs(seen.begun, CONTEST_LIMIT_MS);
+  const contest = longestOverlapMs(seen.macChanges, CONTEST_LIMIT_MS);
   console.log(
     `${what}: ${from} -> ${to}, without an answer for ${seen.longestGapMs.toFixed(0)} ms, ` +
       `two answers for ${contest.toFixed(0)} ms (asked every 100 ms)`,
   );
   const who = await answerersOf(lab, seen);
   assert.deepEqual(
-    turnsOf(seen.begun, CONTEST_LIMIT_MS),
+    leaderSequenceOf(seen.macChanges, CONTEST_LIMIT_MS),
     [await lab.nodeMac(from), await lab.nodeMac(to)],
     `${from} -> ${to}, but who answered: ${who}`,
   );
@@ -183,16 +183,16 @@ export async function expectNoMove(
 }
 
 /** The nodes that answered, with the first answer of each in milliseconds. */
-async function answerersOf(lab: Lab, { begun }: AnswersSeen): Promise<string> {
+async function answerersOf(lab: Lab, { macChanges }: AnswersSeen): Promise<string> {
   const nodes = new Map(
     await Promise.all(
       speakersOf(lab).map(async (node) => [await lab.nodeMac(node), node] as const),
     ),
   );
-  return begun
+  return macChanges
     .map(
       ({ mac, atMs }) =>
-        `${nodes.get(mac) ?? mac} at ${(atMs - (begun[0]?.atMs ?? 0)).toFixed(0)} ms`,
+        `${nodes.get(mac) ?? mac} at ${(atMs - (macChanges[0]?.atMs ?? 0)).toFixed(0)} ms`,
     )
     .join(", ");
 }

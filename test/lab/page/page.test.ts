@@ -20,7 +20,7 @@ describe.skipIf(reason !== undefined)(
 
     async function open(cluster: FakeCluster, playground?: Playground): Promise<void> {
       fake = await FakePage.start(cluster, playground);
-      page = await LivePage.of(fake.server);
+      page = await LivePage.openServer(fake.server);
       await page.resize(1280, 800);
       await page.waitFor("[data-node]");
     }

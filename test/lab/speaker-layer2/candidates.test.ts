@@ -9,10 +9,10 @@ import { ClientProgram } from "../../../lab/observers/client-program.ts";
 import {
   answererOtherThan,
   expectAnswersMatchStatus,
-  expectStays,
+  expectLeaderStays,
 } from "../../../lab/observers/leaders.ts";
 import { metricsOf } from "../../../lab/observers/metrics.ts";
-import { expectNeighbor } from "../../../lab/observers/neighbors.ts";
+import { expectNdpAnswerFrom } from "../../../lab/observers/neighbors.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -329,7 +329,7 @@ describeOnLab(
       const third = await answererOtherThan(lab(), "web", address, [first, second]);
       await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}-`]);
       await setNetworkUnavailable(lab(), second, "False");
-      await expectStays(lab(), { name: "web", address, node: third });
+      await expectLeaderStays(lab(), { name: "web", address, node: third });
       await eventually(
         async () => {
           const events = await eventsOf(lab(), "web");
@@ -447,7 +447,7 @@ async function expectOneLeader(
     },
     { ...WITHIN, what: `one node leads ${names.join(" and ")} and answers for ${SHARED}` },
   );
-  await expectNeighbor(lab, SHARED6, node);
+  await expectNdpAnswerFrom(lab, SHARED6, node);
   return node;
 }
 

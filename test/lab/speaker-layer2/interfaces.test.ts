@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterEach, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
-import { expectStays } from "../../../lab/observers/leaders.ts";
+import { expectLeaderStays } from "../../../lab/observers/leaders.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   WITHIN,
@@ -181,7 +181,7 @@ describeOnLab(
         { ...WITHIN, what: `${leader} says why it stops` },
       );
       await expectLeader(lab(), "web", address, other);
-      await expectStays(lab(), {
+      await expectLeaderStays(lab(), {
         name: "web",
         address,
         node: await answeringLeader(lab(), "web", address),

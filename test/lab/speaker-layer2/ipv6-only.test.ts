@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { onTestFinished, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT } from "../../../lab/lab.ts";
-import { expectNeighbor } from "../../../lab/observers/neighbors.ts";
+import { expectNdpAnswerFrom } from "../../../lab/observers/neighbors.ts";
 import { expectAddress, leaderOf, WITHIN } from "../../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
@@ -27,7 +27,7 @@ describeOnLab(
         },
         { ...WITHIN, what: "one leader" },
       );
-      await expectNeighbor(lab(), address, leader);
+      await expectNdpAnswerFrom(lab(), address, leader);
       const url = `http://[${address}]/`;
       await eventually(() => lab().curl(CLIENT, url), { ...WITHIN, what: `${url} answers` });
       return leader;

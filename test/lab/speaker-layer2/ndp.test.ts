@@ -10,7 +10,7 @@ import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { answererOtherThan } from "../../../lab/observers/leaders.ts";
-import { askNeighbors, expectNeighbor } from "../../../lab/observers/neighbors.ts";
+import { solicitNeighbors, expectNdpAnswerFrom } from "../../../lab/observers/neighbors.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -79,7 +79,7 @@ describeOnLab(
       const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
       assert.match(ipv6, /^fd00:20::10/);
       const leader = await answeringLeader(lab(), "web", ipv4);
-      await expectNeighbor(lab(), ipv6, leader);
+      await expectNdpAnswerFrom(lab(), ipv6, leader);
       for (const url of [`http://${ipv4}/`, `http://[${ipv6}]/`]) {
         const answer = await eventually(() => lab().curl(CLIENT, url), {
           ...WITHIN,
@@ -113,7 +113,7 @@ describeOnLab(
       try {
         await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
         const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
-        await expectNeighbor(lab(), ipv6, await answeringLeader(lab(), "web", ipv4));
+        await expectNdpAnswerFrom(lab(), ipv6, await answeringLeader(lab(), "web", ipv4));
       } finally {
         // Each change of the mode makes the kernel generate the address again.
         await onNodes(
@@ -134,7 +134,7 @@ describeOnLab(
       // The proxy responder answers for 4 s. Then the VIP would move.
       signalProgram(lab(), "speaker", leader, "SIGSTOP");
       try {
-        await expectNeighbor(lab(), address, leader);
+        await expectNdpAnswerFrom(lab(), address, leader);
       } finally {
         signalProgram(lab(), "speaker", leader, "SIGCONT");
       }
@@ -157,7 +157,7 @@ describeOnLab(
     test("a host that is about to take the address learns that it is in use", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
       const [address = ""] = await expectAddresses(lab(), "web", 1);
-      await expectNeighbor(lab(), address, await settledLeader(lab(), "web"));
+      await expectNdpAnswerFrom(lab(), address, await settledLeader(lab(), "web"));
       await succeed(lab(), [
         "sysctl",
         "-q",
@@ -197,7 +197,7 @@ describeOnLab(
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY, udp: true }));
       const [address = ""] = await expectAddresses(lab(), "web", 1);
       const leader = await settledLeader(lab(), "web");
-      await expectNeighbor(lab(), address, leader);
+      await expectNdpAnswerFrom(lab(), address, leader);
       const client = await lab().nodeMac(CLIENT);
       const node = await lab().nodeMac(leader);
       await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), {
@@ -262,7 +262,7 @@ describeOnLab(
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
       const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
       const first = await settledLeader(lab(), "web");
-      await expectNeighbor(lab(), ipv6, first);
+      await expectNdpAnswerFrom(lab(), ipv6, first);
       const capture = await lab().capture(
         CLIENT,
         `icmp6 and ip6[40] = 136 and src host ${ipv6} and dst host ff02::1`,
@@ -270,7 +270,7 @@ describeOnLab(
       await lab().powerOff(first);
       onTestFailed(() => lab().restore(first));
       const second = await answererOtherThan(lab(), "web", ipv4, [first]);
-      await expectNeighbor(lab(), ipv6, second);
+      await expectNdpAnswerFrom(lab(), ipv6, second);
       const mac = await lab().nodeMac(second);
       // The sixth comes a minute later.
       const said = await untilCaptured(
@@ -283,7 +283,7 @@ describeOnLab(
       for (const line of said) assert.match(line, /neighbor advertisement, tgt is fd00:20::10/);
       await lab().restore(first);
       await lab().kubectl(["delete", "service", "web", "-n", "default"]);
-      await eventually(async () => assert.deepEqual(await askNeighbors(lab(), ipv6), []), {
+      await eventually(async () => assert.deepEqual(await solicitNeighbors(lab(), ipv6), []), {
         ...WITHIN,
         what: `silence for ${ipv6}`,
       });

@@ -9,7 +9,7 @@ import { onTestFailed, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
-import { answererOtherThan, expectStays } from "../../../lab/observers/leaders.ts";
+import { answererOtherThan, expectLeaderStays } from "../../../lab/observers/leaders.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   WITHIN,
@@ -223,7 +223,7 @@ async function networkUnavailable(lab: Lab): Promise<void> {
   await setNetworkUnavailable(lab, before, "False");
   // The next step's app can start meanwhile.
   await Promise.all([
-    expectStays(lab, { name: "svc1", address, node: after }),
+    expectLeaderStays(lab, { name: "svc1", address, node: after }),
     lab.apply(app(BUSY)),
   ]);
 }
@@ -316,7 +316,7 @@ async function replacedSpeaker(lab: Lab): Promise<void> {
     timeoutMs: 125_000,
   });
   await Promise.all([
-    expectStays(lab, { name: "busy", address, node: leader }),
+    expectLeaderStays(lab, { name: "busy", address, node: leader }),
     traffic.untilServed(RECOVERY_MS),
   ]);
   const seen = await traffic.stop();

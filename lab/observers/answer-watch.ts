@@ -11,7 +11,7 @@ const REQUEST_INTERVAL = "0.1";
  * receives the other's claim. A node that answered for less than this time doesn't count as a
  * leader. Milliseconds.
  */
-const CONTEST_MS = 150;
+const MAX_OVERLAP_MS = 150;
 
 /** An answer, as captured on the client's interface. */
 export interface AnswerSeen {
@@ -25,7 +25,7 @@ export interface AnswersSeen {
   /** Every MAC that answered. */
   readonly macs: readonly string[];
   /** The first answer of each MAC after another MAC's. */
-  readonly begun: readonly AnswerSeen[];
+  readonly macChanges: readonly AnswerSeen[];
   /**
    * Longest time from a request without an answer to the next answer, in milliseconds. Times in
    * which the client itself was paused don't count.
@@ -69,11 +69,11 @@ export class AnswerWatch {
       };
     });
     const answers = frames.filter(({ isRequest }) => !isRequest);
-    const begun = answers.filter(({ mac }, index) => mac !== answers[index - 1]?.mac);
+    const macChanges = answers.filter(({ mac }, index) => mac !== answers[index - 1]?.mac);
     return {
       answers: answers.length,
-      begun,
-      macs: [...new Set(begun.map(({ mac }) => mac))],
+      macChanges,
+      macs: [...new Set(macChanges.map(({ mac }) => mac))],
       longestGapMs: longestGapMs(frames),
     };
   }
@@ -94,24 +94,31 @@ export function longestGapMs(
 
 /**
  * The leaders of the address, in order: the first node that answered, all nodes that answered for
- * longer than `CONTEST_MS`, and the last one.
+ * longer than `MAX_OVERLAP_MS`, and the last one.
  */
-export function turnsOf(begun: readonly AnswerSeen[], contestMs = CONTEST_MS): string[] {
-  const had = begun
+export function leaderSequenceOf(
+  macChanges: readonly AnswerSeen[],
+  overlapMs = MAX_OVERLAP_MS,
+): string[] {
+  const had = macChanges
     .filter(
-      ({ atMs }, index) => index === 0 || (begun[index + 1]?.atMs ?? Infinity) - atMs > contestMs,
+      ({ atMs }, index) =>
+        index === 0 || (macChanges[index + 1]?.atMs ?? Infinity) - atMs > overlapMs,
     )
     .map(({ mac }) => mac);
   return had.filter((mac, index) => mac !== had[index - 1]);
 }
 
-/** The longest time (ms) in which several nodes' answers alternated faster than `contestMs`. */
-export function longestContestMs(begun: readonly AnswerSeen[], contestMs = CONTEST_MS): number {
+/** The longest time (ms) in which several nodes' answers alternated faster than `overlapMs`. */
+export function longestOverlapMs(
+  macChanges: readonly AnswerSeen[],
+  overlapMs = MAX_OVERLAP_MS,
+): number {
   let longest = 0;
   let since: number | undefined;
-  for (const [index, { atMs }] of begun.entries()) {
-    const next = begun[index + 1];
-    if (index > 0 && next !== undefined && next.atMs - atMs <= contestMs) {
+  for (const [index, { atMs }] of macChanges.entries()) {
+    const next = macChanges[index + 1];
+    if (index > 0 && next !== undefined && next.atMs - atMs <= overlapMs) {
       since ??= atMs;
     } else {
       longest = Math.max(longest, atMs - (since ?? atMs));

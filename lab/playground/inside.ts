@@ -2,7 +2,7 @@
  * The playground: a lab with a router and some Services, one failover, and then the live page.
  * This process joins the lab's network, where it's also the client. main.ts starts it.
  *
- * Usage: `node scene.ts DIRECTORY keep|end`
+ * Usage: `node inside.ts DIRECTORY keep|end`
  */
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, rmSync } from "node:fs";
@@ -14,7 +14,7 @@ import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
 import { buildPage } from "../../scripts/build-plugin.ts";
 import { apiServerUrl } from "../cluster/control-plane.ts";
-import { UPSTREAM_HOST, hostsOf } from "../cluster/hosts.ts";
+import { CLIENT_HOST, hostsOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";
 import { labFolder } from "../cluster/state.ts";
 import { joinNetwork } from "../cluster/topology.ts";
@@ -43,7 +43,7 @@ process.exitCode = INTERRUPTED;
 process.on("disconnect", () => process.exit());
 if (!process.connected) process.exit();
 try {
-  await play();
+  await runPlayground();
   process.exitCode = 0;
   if (mode !== "keep") process.exit();
 } catch (error) {
@@ -52,7 +52,7 @@ try {
   process.exit(1);
 }
 
-async function play(): Promise<void> {
+async function runPlayground(): Promise<void> {
   const lab = await startCluster();
   const client = new Client(WEB);
   const playground = new LabPlayground(lab, client);
@@ -72,7 +72,7 @@ async function play(): Promise<void> {
   console.log(`\n${styleText("bold", resultOf(failover))}`);
   if (mode !== "keep") return;
   await playground.plugIn(failover.node);
-  await invite(lab, playground);
+  await openToUser(lab, playground);
 }
 
 async function startCluster(): Promise<Lab> {
@@ -105,18 +105,18 @@ async function buildHerald(): Promise<void> {
 function startRouter(lab: Lab): void {
   new ProcessTable(labFolder(NAME).path).start({
     name: "router",
-    namespace: lab.namespace(UPSTREAM_HOST),
+    namespace: lab.namespace(CLIENT_HOST),
     argv: ["bird", "-f", "-s", "/run/bird.ctl", "-c", join(import.meta.dirname, "router.conf")],
   });
 }
 
 async function hasRoutes(lab: Lab): Promise<boolean> {
-  const { stdout } = await lab.exec(UPSTREAM_HOST, ["ip", "route", "show", "proto", "bird"]);
+  const { stdout } = await lab.exec(CLIENT_HOST, ["ip", "route", "show", "proto", "bird"]);
   return stdout !== "";
 }
 
 /** Opens the live page and the API server to the user's machine, and says how to use them. */
-async function invite(lab: Lab, playground: LabPlayground): Promise<void> {
+async function openToUser(lab: Lab, playground: LabPlayground): Promise<void> {
   const kubeConfig = loadKubeConfig({ file: labFolder(NAME).kubeconfig });
   const page = await startLivePage({
     files: (await buildPage()).files,
