@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { PROGRAM_ANNOTATION } from "../lab/kubelet/pods.ts";
-import type { LoadBalancer } from "../test/lab/situations/scene/testbed.ts";
+import type { LoadBalancer } from "../test/lab/situations/fixture/testbed.ts";
 
 const METRICS_PORT = 7472;
 

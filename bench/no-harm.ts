@@ -3,7 +3,7 @@
  * afterwards? `--with=MetalLB` selects one load balancer.
  */
 import { type Harm, NODES, playScenario } from "../test/lab/no-harm/scenario.ts";
-import { HERALD, Testbed } from "../test/lab/situations/scene/testbed.ts";
+import { HERALD, Testbed } from "../test/lab/situations/fixture/testbed.ts";
 import { printFigure } from "./figure.ts";
 import { METALLB } from "./metallb-speaker.ts";
 import { listOption } from "./options.ts";

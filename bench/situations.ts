@@ -9,7 +9,7 @@
  * the results, pass the same options to `node bench/main.ts situations`.
  */
 import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
-import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/scene/testbed.ts";
+import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/fixture/testbed.ts";
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
 import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
 import { printFigure } from "./figure.ts";

@@ -108,7 +108,7 @@ async function measure(
 ): Promise<void> {
   const samples = new Samples("failover-kind", title);
   while (samples.count < count) {
-    await lab.untilWhole();
+    await lab.untilHealthy();
     const victim = await prepare();
     await forgetConnections(lab, INGRESS_VIP);
     const load = { addresses: [INGRESS_VIP], perSecond: 25, quietMs: QUIET_MS };
@@ -172,7 +172,7 @@ async function prepareMetalLb(role: Role): Promise<string> {
       what: "another kube-controller-manager",
     });
     await lab.restore(victim);
-    await lab.untilWhole();
+    await lab.untilHealthy();
     await eventually(async () => assert.equal(await lab.answerer(INGRESS_VIP), victim), {
       timeoutMs: 120_000,
       what: "the VIP to return",

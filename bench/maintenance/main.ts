@@ -146,7 +146,7 @@ async function rebootAll(): Promise<void> {
     await docker("stop", "--time=20", node);
     note(`boot ${node}`);
     await lab.restore(node);
-    await lab.untilWhole();
+    await lab.untilHealthy();
     await lab.kubectl(["uncordon", node]);
     await rolledOut(lab, "deployments,daemonsets");
   }

@@ -8,7 +8,7 @@ import { KindLab } from "../../test/kind/kind-lab.ts";
 import {
   MISSING_IMAGE,
   OPEN_CONNECTIONS,
-  VIPS,
+  VIP_COUNT,
   migrationGuide,
   serveWithMetalLb,
   tagImage,
@@ -88,6 +88,6 @@ async function measure(
     print(`${who}: failed new connections`, percent, { unit: "%", goal: "<= 0.1 %" });
   }
   const count = { unit: "", goal: "to compare" };
-  print(`dropped of ${VIPS * OPEN_CONNECTIONS} open connections`, regular.cuts.length, count);
-  print(`moved of ${VIPS} VIPs`, moved.length, count);
+  print(`dropped of ${VIP_COUNT * OPEN_CONNECTIONS} open connections`, regular.cuts.length, count);
+  print(`moved of ${VIP_COUNT} VIPs`, moved.length, count);
 }

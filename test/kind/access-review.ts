@@ -4,8 +4,8 @@ import type { KindLab } from "./kind-lab.ts";
 
 export const CONTROLLER = "herald-controller";
 export const SPEAKER = "herald-speaker";
-export const KEY = "herald-memberlist";
-export const CERTIFICATE = "metallb-webhook-cert";
+export const KEY_SECRET = "herald-memberlist";
+export const CERT_SECRET = "metallb-webhook-cert";
 
 type AccessRequest = readonly [
   verb: string,
@@ -19,7 +19,7 @@ type AccessRequest = readonly [
 ];
 
 /** Typical requests that each ServiceAccount must be allowed to make. */
-export const MAY: Readonly<Record<string, readonly AccessRequest[]>> = {
+export const ALLOWED_REQUESTS: Readonly<Record<string, readonly AccessRequest[]>> = {
   [SPEAKER]: [
     ["list", "services"],
     ["watch", "nodes"],
@@ -31,8 +31,8 @@ export const MAY: Readonly<Record<string, readonly AccessRequest[]>> = {
   ],
   [CONTROLLER]: [
     ["patch", "services", { subresource: "status" }],
-    ["get", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
-    ["patch", "secrets", { namespace: HERALD_NAMESPACE, name: CERTIFICATE }],
+    ["get", "secrets", { namespace: HERALD_NAMESPACE, name: KEY_SECRET }],
+    ["patch", "secrets", { namespace: HERALD_NAMESPACE, name: CERT_SECRET }],
     [
       "patch",
       "leases",
@@ -43,14 +43,14 @@ export const MAY: Readonly<Record<string, readonly AccessRequest[]>> = {
 };
 
 /** What neither program is allowed to do. */
-export const NEITHER_MAY: readonly AccessRequest[] = [
+export const DENIED_TO_BOTH: readonly AccessRequest[] = [
   ["list", "events"],
   ["watch", "events"],
   ["list", "secrets"],
   ["watch", "secrets"],
   ["list", "secrets", { namespace: "kube-system" }],
-  ["get", "secrets", { namespace: "default", name: KEY }],
-  ["delete", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
+  ["get", "secrets", { namespace: "default", name: KEY_SECRET }],
+  ["delete", "secrets", { namespace: HERALD_NAMESPACE, name: KEY_SECRET }],
   ["create", "secrets", { namespace: "default" }],
   ["patch", "services"],
   ["update", "services", { subresource: "status" }],
@@ -89,9 +89,9 @@ export const NEITHER_MAY: readonly AccessRequest[] = [
 ];
 
 /** What only the controller is allowed to do. */
-export const SPEAKER_MAY_NOT: readonly AccessRequest[] = [
-  ...(MAY[CONTROLLER]?.filter(
-    ([, resource, where]) => resource !== "ipaddresspools" && where?.name !== KEY,
+export const DENIED_TO_SPEAKER: readonly AccessRequest[] = [
+  ...(ALLOWED_REQUESTS[CONTROLLER]?.filter(
+    ([, resource, where]) => resource !== "ipaddresspools" && where?.name !== KEY_SECRET,
   ) ?? []),
   ["create", "secrets", { namespace: HERALD_NAMESPACE }],
   ["create", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE }],
@@ -103,7 +103,7 @@ export const SPEAKER_MAY_NOT: readonly AccessRequest[] = [
 ];
 
 /** The requests for which the API server's authorizer gives this answer. */
-export async function answered(
+export async function filterByDecision(
   lab: KindLab,
   answer: boolean,
   serviceAccount: string,

@@ -44,7 +44,7 @@ export async function expectMembers(
 }
 
 /** The results of one Service's client. */
-export interface ServiceUse {
+export interface ClientResults {
   readonly name: string;
   readonly attempts: TrafficResults;
   readonly answers: AnswersSeen;
@@ -52,16 +52,16 @@ export interface ServiceUse {
    * Nodes that answered, in order. Nodes that gave way after a moment are left out, because during
    * a handover both answer. If the address didn't move, it's one node.
    */
-  readonly turns: readonly string[];
+  readonly answeringNodes: readonly string[];
 }
 
 /**
  * Maximum time in which two nodes answer before one receives the other's claim. The simulation
  * proves it (docs/contributing/leadership.md).
  */
-const CONTEST_LIMIT_MS = 1000;
+const MAX_OVERLAP_MS = 1000;
 
-interface User {
+interface ServiceClient {
   readonly name: string;
   readonly traffic: Traffic;
   readonly watch: AnswerWatch;
@@ -73,16 +73,16 @@ interface User {
  */
 export class Clients {
   readonly #lab: KindLab;
-  readonly #users: readonly User[];
+  readonly #clients: readonly ServiceClient[];
 
-  private constructor(lab: KindLab, users: readonly User[]) {
+  private constructor(lab: KindLab, clients: readonly ServiceClient[]) {
     this.#lab = lab;
-    this.#users = users;
+    this.#clients = clients;
   }
 
   /** Resolves when each Service has been answered by its leader for a second. */
   static async start(lab: KindLab, leaders: Leaders): Promise<Clients> {
-    const users = await Promise.all(
+    const clients = await Promise.all(
       [...leaders].map(async ([name, { address, node }]) => {
         const watch = await AnswerWatch.start(lab, address);
         await untilAnswerFrom(lab, address, node);
@@ -90,12 +90,12 @@ export class Clients {
         return { name, traffic, watch };
       }),
     );
-    return new Clients(lab, users);
+    return new Clients(lab, clients);
   }
 
   /** Waits for a second in which all Services answer. */
   async untilSteady(): Promise<void> {
-    await Promise.all(this.#users.map(({ traffic }) => traffic.untilServed(RECOVERY_MS)));
+    await Promise.all(this.#clients.map(({ traffic }) => traffic.untilServed(RECOVERY_MS)));
   }
 
   /**
@@ -105,7 +105,7 @@ export class Clients {
    * @param what the
    *   failure that happened
    */
-  async stop(what: string): Promise<ServiceUse[]> {
+  async stop(what: string): Promise<ClientResults[]> {
     await this.untilSteady();
     const nodes = new Map(
       await Promise.all(
@@ -113,26 +113,26 @@ export class Clients {
       ),
     );
     const seen = await Promise.all(
-      this.#users.map(async ({ name, traffic, watch }) => {
+      this.#clients.map(async ({ name, traffic, watch }) => {
         const [attempts, answers] = await Promise.all([traffic.stop(), watch.stop()]);
         return {
           name,
           attempts,
           answers,
-          turns: leaderSequenceOf(answers.macChanges, CONTEST_LIMIT_MS).map(
+          answeringNodes: leaderSequenceOf(answers.macChanges, MAX_OVERLAP_MS).map(
             (mac) => nodes.get(mac) ?? mac,
           ),
         };
       }),
     );
-    for (const use of seen) console.log(`${what}: ${describeUse(use)}`);
+    for (const results of seen) console.log(`${what}: ${describeResults(results)}`);
     return seen;
   }
 }
 
-function describeUse({ name, attempts, answers, turns }: ServiceUse): string {
+function describeResults({ name, attempts, answers, answeringNodes }: ClientResults): string {
   return (
-    `${name} by ${turns.join(" -> ")}; ${String(attempts)}; ` +
+    `${name} by ${answeringNodes.join(" -> ")}; ${String(attempts)}; ` +
     `longest gap between ARP answers: ${Math.round(answers.longestGapMs)} ms (asked every 100 ms)`
   );
 }
@@ -144,7 +144,7 @@ function describeUse({ name, attempts, answers, turns }: ServiceUse): string {
 const LOST_CONNECTIONS = 0.01;
 
 /** @throws AssertionError if more new connections failed than would without Herald. */
-export function expectConnectionsServed(use: ServiceUse): void {
-  const { failed, opened } = use.attempts;
-  assert.ok(failed.length <= Math.ceil(LOST_CONNECTIONS * opened.length), describeUse(use));
+export function expectConnectionsServed(results: ClientResults): void {
+  const { failed, opened } = results.attempts;
+  assert.ok(failed.length <= Math.ceil(LOST_CONNECTIONS * opened.length), describeResults(results));
 }

@@ -12,7 +12,7 @@ import {
 } from "../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../lab/resources.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
-import { Clients, type ServiceUse, expectConnectionsServed } from "./clients.ts";
+import { Clients, type ClientResults, expectConnectionsServed } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { type KindLab, NODE2 } from "./kind-lab.ts";
 import { backends, rolledOut } from "./workloads.ts";
@@ -112,11 +112,14 @@ async function expectServedFrom(lab: KindLab, name: string, node: string): Promi
 }
 
 /** These nodes answered in this order. */
-function expectTurns({ name, turns }: ServiceUse, expected: readonly string[]): void {
+function expectAnsweringNodes(
+  { name, answeringNodes }: ClientResults,
+  expected: readonly string[],
+): void {
   assert.deepEqual(
-    turns,
+    answeringNodes,
     expected,
-    `for ${name} answered ${turns.join(" -> ")}, instead of ${expected.join(" -> ")}`,
+    `for ${name} answered ${answeringNodes.join(" -> ")}, instead of ${expected.join(" -> ")}`,
   );
 }
 
@@ -142,7 +145,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     const before = await expectServedFrom(lab, "drained", from);
     try {
       let to = "";
-      const use = await whileUsed("drained", before, `${from} is drained`, async () => {
+      const results = await whileUsed("drained", before, `${from} is drained`, async () => {
         await lab.kubectl(
           ["drain", from, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=180s"],
           { timeoutMs: 185_000 },
@@ -150,7 +153,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
         to = await nodeOfOnlyPod(lab, "drained", (node) => node !== "" && node !== from);
         assert.equal((await expectServedFrom(lab, "drained", to)).address, before.address);
       });
-      expectTurns(use, [from, to]);
+      expectAnsweringNodes(results, [from, to]);
     } finally {
       await lab.kubectl(["uncordon", from]);
     }
@@ -230,7 +233,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     const address = await expectAddress(lab, "rolled");
     const node = await answeringLeader(lab, "rolled", address);
     const old = (await podsOf(lab, "rolled")).map(({ metadata }) => metadata.name);
-    const use = await whileUsed(
+    const results = await whileUsed(
       "rolled",
       { address, node, object: "rolled" },
       "every pod is replaced",
@@ -250,8 +253,8 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     );
     // The client's UDP socket is one flow. kube-proxy sends it to the same pod until that pod is
     // gone, so its losses have another reason.
-    expectConnectionsServed(use);
-    expectTurns(use, [node]);
+    expectConnectionsServed(results);
+    expectAnsweringNodes(results, [node]);
   });
 
   /** Uses the Service before, during, and after an event. */
@@ -260,10 +263,10 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     leadership: Leadership,
     what: string,
     happen: () => Promise<void>,
-  ): Promise<ServiceUse> {
+  ): Promise<ClientResults> {
     const clients = await Clients.start(lab, new Map([[name, leadership]]));
     await happen();
-    const [use] = await clients.stop(what);
-    return use ?? assert.fail(name);
+    const [results] = await clients.stop(what);
+    return results ?? assert.fail(name);
   }
 });

@@ -53,7 +53,7 @@ export class KindLab extends Lab {
       lab.importImage(image).then(() => lab.importProgram(BACKEND_IMAGE, backendProgram())),
       lab.#createToken(),
     ]);
-    await lab.untilWhole();
+    await lab.untilHealthy();
     return lab;
   }
 
@@ -129,7 +129,7 @@ export class KindLab extends Lab {
    * Waits until all API servers answer, and all Nodes and pods are Ready. Call it after `restore`,
    * because etcd doesn't survive the loss of a second node.
    */
-  async untilWhole(): Promise<void> {
+  async untilHealthy(): Promise<void> {
     await eventually(
       async () => {
         for (const node of NODES) {

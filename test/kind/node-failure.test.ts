@@ -18,7 +18,7 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
   });
 
   beforeEach(async () => {
-    await lab.untilWhole();
+    await lab.untilHealthy();
     await guide.run("Reserve the address");
     await guide.run("Create the Service");
     await nodesThroughVip();
@@ -67,7 +67,7 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
       Promise.all([API_SERVER_VIP, INGRESS_VIP].map((address) => lab.answerer(address)));
     const next = await leaders();
     await lab.restore(victim);
-    await lab.untilWhole();
+    await lab.untilHealthy();
     await expectMembers(lab);
     assert.deepEqual(await leaders(), next);
   });

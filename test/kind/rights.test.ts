@@ -19,14 +19,14 @@ import { advertisement, pool } from "../../lab/resources.ts";
 import { fileOfGuide, Frr, whyNoRouters } from "../lab/bgp/routers.ts";
 import { app } from "../lab/walkthrough/manifests.ts";
 import {
-  answered,
-  CERTIFICATE,
+  filterByDecision,
+  CERT_SECRET,
   CONTROLLER,
-  KEY,
-  MAY,
-  NEITHER_MAY,
+  KEY_SECRET,
+  ALLOWED_REQUESTS,
+  DENIED_TO_BOTH,
   SPEAKER,
-  SPEAKER_MAY_NOT,
+  DENIED_TO_SPEAKER,
 } from "./access-review.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { NODE1 } from "./kind-lab.ts";
@@ -72,13 +72,22 @@ const SECCOMP_FILTER = "2";
 
 describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (lab) => {
   test("gives the speaker what it needs, and nothing else", async () => {
-    assert.deepEqual(await answered(lab, false, SPEAKER, MAY[SPEAKER] ?? []), []);
-    assert.deepEqual(await answered(lab, true, SPEAKER, [...NEITHER_MAY, ...SPEAKER_MAY_NOT]), []);
+    assert.deepEqual(
+      await filterByDecision(lab, false, SPEAKER, ALLOWED_REQUESTS[SPEAKER] ?? []),
+      [],
+    );
+    assert.deepEqual(
+      await filterByDecision(lab, true, SPEAKER, [...DENIED_TO_BOTH, ...DENIED_TO_SPEAKER]),
+      [],
+    );
   });
 
   test("gives the controller what it needs, and nothing else", async () => {
-    assert.deepEqual(await answered(lab, false, CONTROLLER, MAY[CONTROLLER] ?? []), []);
-    assert.deepEqual(await answered(lab, true, CONTROLLER, NEITHER_MAY), []);
+    assert.deepEqual(
+      await filterByDecision(lab, false, CONTROLLER, ALLOWED_REQUESTS[CONTROLLER] ?? []),
+      [],
+    );
+    assert.deepEqual(await filterByDecision(lab, true, CONTROLLER, DENIED_TO_BOTH), []);
   });
 
   test("hides the membership key from a user who can view Herald's namespace", async () => {
@@ -118,7 +127,7 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
     assert.equal(pods.length, lab.nodes.length);
     await asJane("create", "configmap", "hers", "-n", "default", "--dry-run=server");
     const refused: readonly string[][] = [
-      ["get", "secret", KEY],
+      ["get", "secret", KEY_SECRET],
       ["get", "secrets"],
       ["exec", pods[0] ?? "", "--", "/usr/local/bin/node", "--version"],
       ["create", "token", SPEAKER],
@@ -142,7 +151,7 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
       [lab.nodes.length, 2],
       JSON.stringify({ speakers, controllers }),
     );
-    const held = (capabilities: string): Record<string, string> => ({
+    const statusWith = (capabilities: string): Record<string, string> => ({
       CapEff: capabilities,
       CapPrm: capabilities,
       CapBnd: capabilities,
@@ -158,7 +167,7 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
       for (const pid of processes) {
         const { status, root } = confinementOf(pid);
         const expected = {
-          ...held(capabilities),
+          ...statusWith(capabilities),
           Uid: Array(4).fill(uid).join("\t"),
           Gid: Array(4).fill(uid).join("\t"),
         };
@@ -425,8 +434,8 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
       await lab.kubectl([
         "delete",
         "secret",
-        KEY,
-        CERTIFICATE,
+        KEY_SECRET,
+        CERT_SECRET,
         "-n",
         HERALD_NAMESPACE,
         "--ignore-not-found",
@@ -440,7 +449,15 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
       );
       await lab.kubectl(["rollout", "restart", `deployment/${CONTROLLER}`, "-n", HERALD_NAMESPACE]);
       await lab.waitForHerald();
-      const key = await lab.kubectl(["get", "secret", KEY, "-n", HERALD_NAMESPACE, "-o", "json"]);
+      const key = await lab.kubectl([
+        "get",
+        "secret",
+        KEY_SECRET,
+        "-n",
+        HERALD_NAMESPACE,
+        "-o",
+        "json",
+      ]);
       assert.doesNotMatch(key, /ownerReferences/);
       await expectRefusal(pool("bad", ["172.20.250.70-172.20.250.60"]));
     });

@@ -11,8 +11,8 @@ import { describeOnKind } from "./describe-on-kind.ts";
 import type { KindLab } from "./kind-lab.ts";
 import {
   MISSING_IMAGE,
-  type Noticed,
-  VIPS,
+  type ClientImpact,
+  VIP_COUNT,
   migrationGuide,
   serveWithMetalLb,
   tagImage,
@@ -23,7 +23,7 @@ import {
 const LATE_CONNECTIONS = 0.05;
 const METALLB_PODS = "app.kubernetes.io/name=metallb";
 
-describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (lab) => {
+describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }, (lab) => {
   /** The VIPs, if the previous test has left them with MetalLB. */
   let left: readonly string[] | undefined;
 
@@ -64,7 +64,7 @@ describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (la
     onTestFinished(() => guide.close());
     const addresses = await servedByMetalLb();
     const expectSameAddresses = await watchAddresses(lab);
-    const noticed = await observe("the switch step by step", addresses, async () => {
+    const impact = await observe("the switch step by step", addresses, async () => {
       await guide.run("Switch step by step");
       // MetalLB's speakers announce each other's VIPs until the last one has stopped.
       const theirs = ["pods", "--namespace", HERALD_NAMESPACE, "-l", METALLB_PODS, "-o", "name"];
@@ -74,7 +74,7 @@ describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (la
       });
       await expectMembers(lab);
     });
-    expectServed(noticed);
+    expectServed(impact);
     await tagImage(lab, "docker.io/library/herald:next");
     const upgraded = await observe("the upgrade", addresses, async () => {
       const values = { image: { tag: "next" }, speaker: { resources: RESOURCES } };
@@ -93,16 +93,16 @@ describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (la
     what: string,
     addresses: readonly string[],
     change: () => Promise<unknown>,
-  ): Promise<Noticed> {
-    const noticed = await whileServing(lab, addresses, change);
-    console.log(`${what}: ${noticed.moved.length} VIPs moved; ${noticed.regular.toString()}`);
-    console.log(`${what}, for a new client: ${noticed.newcomer.toString()}`);
-    return noticed;
+  ): Promise<ClientImpact> {
+    const impact = await whileServing(lab, addresses, change);
+    console.log(`${what}: ${impact.moved.length} VIPs moved; ${impact.regular.toString()}`);
+    console.log(`${what}, for a new client: ${impact.newcomer.toString()}`);
+    return impact;
   }
 });
 
 /** Both clients could connect all the time. */
-function expectServed({ regular, newcomer }: Noticed): void {
+function expectServed({ regular, newcomer }: ClientImpact): void {
   for (const client of [regular, newcomer]) {
     const { failed, opened } = client;
     assert.ok(failed.length <= LATE_CONNECTIONS * opened.length, client.toString());
@@ -110,9 +110,9 @@ function expectServed({ regular, newcomer }: Noticed): void {
 }
 
 /** Both clients could connect all the time, and no connection was dropped. */
-function expectUndisturbed(noticed: Noticed): void {
-  expectServed(noticed);
-  const { moved, regular } = noticed;
+function expectUndisturbed(impact: ClientImpact): void {
+  expectServed(impact);
+  const { moved, regular } = impact;
   assert.deepEqual({ moved, dropped: regular.cuts }, { moved: [], dropped: [] });
 }
 
@@ -122,7 +122,7 @@ async function watchAddresses(lab: KindLab): Promise<() => Promise<void>> {
     lab.kubectl(["get", "ipaddresspools", "-A", "-o=jsonpath={.items[*].metadata.uid}"]);
   const history = new AddressHistory(lab);
   onTestFinished(() => history.stop());
-  await eventually(() => assert.ok(history.size > VIPS), {
+  await eventually(() => assert.ok(history.size > VIP_COUNT), {
     ...BUDGET,
     what: "the watch to show every Service",
   });

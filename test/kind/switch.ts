@@ -16,13 +16,13 @@ import { installIngress } from "./ingress.ts";
 import type { KindLab } from "./kind-lab.ts";
 
 /** Number of VIPs: that of Traefik, and those of Services that lead straight to the application. */
-export const VIPS = 20;
+export const VIP_COUNT = 20;
 
 /** Number of connections per VIP that stay open. */
 export const OPEN_CONNECTIONS = 2;
 
 /** What the clients noticed of a change. */
-export interface Noticed {
+export interface ClientImpact {
   /** A client behind a router, which asks for the VIPs' MAC addresses about twice a minute. */
   readonly regular: TrafficResults;
   /** A client in the nodes' subnet, which asks for them before each connection. */
@@ -66,7 +66,7 @@ export async function serveWithMetalLb(
   const release = new Release(lab, tool, metalLbValues());
   await release.deploy("metallb");
   await installIngress(lab);
-  const services = Array.from({ length: VIPS - 1 }, (_, index) =>
+  const services = Array.from({ length: VIP_COUNT - 1 }, (_, index) =>
     service({
       name: `direct-${index}`,
       backend: "web",
@@ -78,10 +78,10 @@ export async function serveWithMetalLb(
   const addresses = await eventually(
     async () => {
       const given = [...(await addressesOfAll(lab)).values()].filter((each) => each !== undefined);
-      assert.equal(given.length, VIPS);
+      assert.equal(given.length, VIP_COUNT);
       return given;
     },
-    { ...BUDGET, what: `${VIPS} addresses` },
+    { ...BUDGET, what: `${VIP_COUNT} addresses` },
   );
   return { release, addresses };
 }
@@ -91,7 +91,7 @@ export async function whileServing(
   lab: KindLab,
   addresses: readonly string[],
   change: () => Promise<unknown>,
-): Promise<Noticed> {
+): Promise<ClientImpact> {
   const before = await answerers(lab, addresses);
   const load = { addresses, perSecond: 2 };
   const openConnections = OPEN_CONNECTIONS * addresses.length;

@@ -103,7 +103,7 @@ describeOnLab(
         expectSteady(seen, await lab().nodeMac(leaders.get(name)?.node ?? ""), name);
       }
       const after = await addressesOfAll(lab());
-      for (const [name, held] of addresses) assert.equal(after.get(name), held, name);
+      for (const [name, ip] of addresses) assert.equal(after.get(name), ip, name);
       assert.ok(
         ![...addresses.values()].includes(address),
         "the new one has an address of its own, " +

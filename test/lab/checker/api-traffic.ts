@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
 import { labFolder } from "../../../lab/cluster/state.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { QUIET_MS, type Traffic } from "./judge.ts";
+import { QUIET_MS, type RecentApiTraffic } from "./checks.ts";
 
 /** The fields of an entry in the audit log. */
 interface AuditEvent {
@@ -59,7 +59,7 @@ export class ApiTraffic {
   }
 
   /** The traffic of about the last `QUIET_MS`. Undefined until that long after `reset`. */
-  async read(): Promise<Traffic | undefined> {
+  async read(): Promise<RecentApiTraffic | undefined> {
     const counter = await nft(this.#lab, "list counter inet checker connections");
     const now = { atMs: Date.now(), total: Number(/packets (\d+)/.exec(counter)?.[1]) };
     assert.ok(Number.isInteger(now.total), counter);

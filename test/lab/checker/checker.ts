@@ -10,7 +10,13 @@ import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { ClientProgram } from "../../../lab/observers/client-program.ts";
 import { ApiTraffic } from "./api-traffic.ts";
-import { type Expected, judgeTraffic, judgeWord, type Served, type Word } from "./judge.ts";
+import {
+  type ExpectedState,
+  checkApiTraffic,
+  checkReportedState,
+  type ServedShare,
+  type ReportedState,
+} from "./checks.ts";
 
 /** Herald promises that a finding is gone within this time after its cause. */
 const GONE_MS = 60_000;
@@ -19,35 +25,35 @@ const SETTLE_MS = 90_000;
 const INTERVAL_MS = 700;
 
 /** What to expect, and where the client is. */
-export interface Check extends Expected {
+export interface CheckOptions extends ExpectedState {
   /** The host of the client, if it isn't the nodes' gateway. */
   readonly client?: string | undefined;
 }
 
 export class Checker {
   readonly #lab: Lab;
-  readonly #word: ClientProgram<Word>;
+  readonly #stateReader: ClientProgram<ReportedState>;
   readonly #traffic: ApiTraffic;
 
-  private constructor(lab: Lab, word: ClientProgram<Word>, traffic: ApiTraffic) {
+  private constructor(lab: Lab, reader: ClientProgram<ReportedState>, traffic: ApiTraffic) {
     this.#lab = lab;
-    this.#word = word;
+    this.#stateReader = reader;
     this.#traffic = traffic;
   }
 
   /** Call it once for each lab, in which Herald is running. */
   static async start(lab: Lab): Promise<Checker> {
-    const word = await ClientProgram.start<Word>(
+    const reader = await ClientProgram.start<ReportedState>(
       lab,
-      join(import.meta.dirname, "word-program.ts"),
+      join(import.meta.dirname, "reported-state-program.ts"),
       [labFolder(lab.name).kubeconfig],
       lab.namespace(CONTROL_HOST),
     );
-    return new Checker(lab, word, await ApiTraffic.start(lab));
+    return new Checker(lab, reader, await ApiTraffic.start(lab));
   }
 
   async stop(): Promise<void> {
-    await this.#word.stop();
+    await this.#stateReader.stop();
   }
 
   /**
@@ -56,14 +62,14 @@ export class Checker {
    *
    * @throws Error with all that is still wrong after the timeout
    */
-  async expectSettled(check: Check): Promise<Word> {
-    await this.#word.ask(true);
+  async expectSettled(check: CheckOptions): Promise<ReportedState> {
+    await this.#stateReader.ask(true);
     await this.#traffic.reset();
-    const judgeQuiet = async (): Promise<string[]> => {
+    const checkQuiet = async (): Promise<string[]> => {
       const traffic = await this.#traffic.read();
-      return traffic === undefined ? ["It's too early to tell"] : judgeTraffic(traffic);
+      return traffic === undefined ? ["It's too early to tell"] : checkApiTraffic(traffic);
     };
-    return this.#until(check, { timeoutMs: SETTLE_MS, what: "Herald to settle" }, judgeQuiet);
+    return this.#until(check, { timeoutMs: SETTLE_MS, what: "Herald to settle" }, checkQuiet);
   }
 
   /**
@@ -71,35 +77,35 @@ export class Checker {
    *
    * @throws Error with all that is still wrong after a minute
    */
-  expectRecovered(check: Check): Promise<Word> {
+  expectRecovered(check: CheckOptions): Promise<ReportedState> {
     return this.#until(check, { timeoutMs: GONE_MS, what: "the findings to end" }, async () => []);
   }
 
   async #until(
-    check: Check,
+    check: CheckOptions,
     wait: { readonly timeoutMs: number; readonly what: string },
-    judgeQuiet: () => Promise<string[]>,
-  ): Promise<Word> {
+    checkQuiet: () => Promise<string[]>,
+  ): Promise<ReportedState> {
     const program = join(import.meta.dirname, "probe-program.ts");
     const namespace = namespaceOf(this.#lab.name, check.client ?? CLIENT);
-    const probe = await ClientProgram.start<Served[]>(this.#lab, program, [], namespace);
+    const probe = await ClientProgram.start<ServedShare[]>(this.#lab, program, [], namespace);
     const deadline = performance.now() + wait.timeoutMs;
-    const judge = async (): Promise<Word> => {
-      const busy = await judgeQuiet();
+    const checkOnce = async (): Promise<ReportedState> => {
+      const busy = await checkQuiet();
       // Reading the word costs more, so it waits for the quiet, or for the last attempt.
       assert.ok(busy.length === 0 || performance.now() > deadline, busy.join("\n"));
 
-      const word = await this.#word.ask(false);
-      const results = await probe.ask(word.services.map(({ targets }) => targets));
+      const reported = await this.#stateReader.ask(false);
+      const results = await probe.ask(reported.services.map(({ targets }) => targets));
       const served = new Map(
-        word.services.map(({ service }, i) => [service, results[i] ?? "none"]),
+        reported.services.map(({ service }, i) => [service, results[i] ?? "none"]),
       );
-      const wrong = [...judgeWord(word, served, check), ...busy];
+      const wrong = [...checkReportedState(reported, served, check), ...busy];
       assert.ok(wrong.length === 0, `\n${wrong.join("\n")}`);
-      return word;
+      return reported;
     };
     try {
-      return await eventually(judge, { ...wait, intervalMs: INTERVAL_MS });
+      return await eventually(checkOnce, { ...wait, intervalMs: INTERVAL_MS });
     } finally {
       await probe.stop();
     }

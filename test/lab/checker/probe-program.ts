@@ -1,12 +1,12 @@
 /**
- * Each line of its input is a list with the `Target`s of each Service. It connects to all of them,
- * and prints a list with a `Served` for each Service.
+ * Each line of its input is a list with the `ProbeTarget`s of each Service. It connects to all of
+ * them, and prints a list with a `ServedShare` for each Service.
  */
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import { createInterface } from "node:readline";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
-import type { Served, Target } from "./judge.ts";
+import type { ServedShare, ProbeTarget } from "./checks.ts";
 
 const ATTEMPTS = 2;
 /** Kernels complete the handshake, so it takes far less, even on a busy machine. */
@@ -14,12 +14,12 @@ const TIMEOUT_MS = 300;
 
 console.log("[]");
 for await (const line of createInterface({ input: process.stdin })) {
-  const services = JSON.parse(line) as Target[][];
+  const services = JSON.parse(line) as ProbeTarget[][];
   console.log(JSON.stringify(await Promise.all(services.map(probe))));
 }
 process.exit(0);
 
-async function probe(targets: readonly Target[]): Promise<Served> {
+async function probe(targets: readonly ProbeTarget[]): Promise<ServedShare> {
   let connected = 0;
   const closers = targets.flatMap((target) =>
     Array.from({ length: ATTEMPTS }, () => attempt(target, () => (connected += 1))),
@@ -34,7 +34,7 @@ async function probe(targets: readonly Target[]): Promise<Served> {
 }
 
 /** Opens a TCP connection, or sends a datagram that a pod answers. The result closes the socket. */
-function attempt({ host, port, protocol }: Target, onServed: () => void): () => void {
+function attempt({ host, port, protocol }: ProbeTarget, onServed: () => void): () => void {
   if (protocol === "TCP") {
     const socket = connect({ host, port }, onServed).on("error", () => undefined);
     return () => socket.destroy();

@@ -205,8 +205,8 @@ describeOnLab(
 
     test("a pending Service gets the IP when its owner is deleted or ClusterIP", async () => {
       await lab().apply(pool("single", ["172.20.250.10/32"]));
-      await lab().apply(service({ name: "holder" }));
-      await expectAddress(lab(), "holder", "172.20.250.10");
+      await lab().apply(service({ name: "has-address" }));
+      await expectAddress(lab(), "has-address", "172.20.250.10");
       await lab().apply(service({ name: "waiting" }));
       await expectRefusal(lab(), "waiting", {
         status: "False",
@@ -217,7 +217,7 @@ describeOnLab(
       await lab().kubectl([
         "patch",
         "service",
-        "holder",
+        "has-address",
         "-n",
         "default",
         "--type=merge",
@@ -227,10 +227,10 @@ describeOnLab(
       await expectAddress(lab(), "waiting", "172.20.250.10");
       await eventually(
         async () => {
-          const found = await serviceOf(lab(), "holder");
+          const found = await serviceOf(lab(), "has-address");
           assert.deepEqual(found.status.loadBalancer, {});
           assert.equal(found.metadata.annotations?.[POOL_ANNOTATION], undefined);
-          assert.equal(await assignedConditionOf(lab(), "holder"), undefined);
+          assert.equal(await assignedConditionOf(lab(), "has-address"), undefined);
         },
         { ...WITHIN, what: "nothing of Herald's is left on the ClusterIP Service" },
       );

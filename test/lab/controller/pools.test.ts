@@ -30,7 +30,7 @@ const VIP = "172.20.250.110";
 const REQUESTS_VIP = { "metallb.io/loadBalancerIPs": VIP };
 const TEAM = "test.herald/team";
 /** An admission policy that refuses every ServiceL2Status. */
-const HOUSE_RULE = `
+const REFUSING_POLICY = `
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: { name: house-rule }
@@ -120,11 +120,11 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
         "-p",
         JSON.stringify(takePort),
       ]);
-      let turn = 0;
+      let edit = 0;
       await eventually(
         async () => {
           // Each change would extend a grace period.
-          await asTenant(lab(), ["label", "--overwrite", "service", "thief", `turn=${turn++}`]);
+          await asTenant(lab(), ["label", "--overwrite", "service", "thief", `edit=${edit++}`]);
           assert.equal(await addressOfThief(lab()), undefined);
         },
         { ...WITHIN, what: "the tenant loses the IP" },
@@ -362,9 +362,9 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
         .split("\n")
         .filter((line) => line.includes(text));
     const lift = (): Promise<string> =>
-      lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: HOUSE_RULE });
+      lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: REFUSING_POLICY });
     onTestFinished(async () => void (await lift()));
-    await lab().apply(HOUSE_RULE);
+    await lab().apply(REFUSING_POLICY);
     const status = {
       apiVersion: "metallb.io/v1beta1",
       kind: "ServiceL2Status",

@@ -116,19 +116,19 @@ describeOnLab(
       ));
 
     test("IPs that become free afterwards go to pending Services, each once", async () => {
-      const holders = [...before].filter(([, address]) => address !== undefined).slice(0, 3);
+      const allocated = [...before].filter(([, address]) => address !== undefined).slice(0, 3);
       const waiting = [...before]
         .filter(([, address]) => address === undefined)
         .map(([name]) => name);
       await lab().kubectl([
         "delete",
         "service",
-        ...holders.map(([name]) => name),
+        ...allocated.map(([name]) => name),
         "-n",
         "default",
         "--ignore-not-found",
       ]);
-      const freed = holders.map(([, address]) => address).toSorted();
+      const freed = allocated.map(([, address]) => address).toSorted();
       await eventually(
         async () => {
           const after = await addressesOfAll(lab());

@@ -17,13 +17,13 @@ import { describeOnLab } from "../describe-on-lab.ts";
 import { expectErrors } from "../logged-errors.ts";
 import { expectAlertsAgree } from "./alerts.ts";
 import {
-  CLIENTS_FAIL,
+  BROKEN_SERVICES,
   FAULTS,
-  GOOD,
-  LATE,
+  WORKING_RESOURCES,
+  LATE_SERVICE,
   patch,
   SIDE_EFFECTS,
-  SPREAD,
+  SPREAD_SERVICE,
   WITH_CLOSED_PORT,
 } from "./faults.ts";
 
@@ -108,8 +108,8 @@ describeOnLab(
     afterAll(() => checker.stop());
     beforeAll(async () => {
       checker = await Checker.start(lab());
-      await lab().apply(GOOD.join("\n---\n"));
-      await expectAddress(lab(), "holder", "172.20.250.2");
+      await lab().apply(WORKING_RESOURCES.join("\n---\n"));
+      await expectAddress(lab(), "has-address", "172.20.250.2");
       await expectAddress(lab(), "first", "172.20.247.1");
     });
 
@@ -117,7 +117,7 @@ describeOnLab(
       const causes = FAULTS.flatMap(({ cause }) => cause).join("\n---\n");
       // A second try needs all faults again.
       await lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: causes });
-      await lab().apply([...GOOD, causes].join("\n---\n"));
+      await lab().apply([...WORKING_RESOURCES, causes].join("\n---\n"));
       const names = FAULTS.map(({ finding }) => finding);
       await checker.expectSettled({ isServed: false, findings: names, tolerated: SIDE_EFFECTS });
       await expectAlertsAgree(lab());
@@ -143,7 +143,7 @@ describeOnLab(
           .code,
         0,
       );
-      await lab().apply(LATE.join("\n---\n"));
+      await lab().apply(LATE_SERVICE.join("\n---\n"));
       await expectAddress(lab(), "late", "172.20.248.2");
       await lab().apply(WITH_CLOSED_PORT);
       await found(lab(), "ClosedPorts gateway");
@@ -151,10 +151,10 @@ describeOnLab(
       const address = await expectAddress(lab(), "web", "172.20.250.1");
       const { path, token } = labFolder(lab().name);
       // A conflict ends soon after the last claim, so they continue until doctor has found it.
-      const claims = lab().exec(CLIENT, [
+      const arpRequests = lab().exec(CLIENT, [
         "sh",
         "-c",
-        `rm -f ${path}/seen; for turn in $(seq 100); do [ -e ${path}/seen ] && break; ` +
+        `rm -f ${path}/seen; for i in $(seq 100); do [ -e ${path}/seen ] && break; ` +
           `${programPath("arping")} -i eth0 -S ${address} -c 2 -w 2 172.20.0.11; done`,
       ]);
       const conflict = await found(lab(), "AddressConflict web");
@@ -171,18 +171,18 @@ describeOnLab(
         `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" ` +
         `-H 'Content-Type: application/merge-patch+json' ` +
         `-d '{"status":{"loadBalancer":{"ingress":[{"ip":"172.20.9.9"}]}}}'`;
-      const rival = lab().exec("control", [
+      const overwriting = lab().exec("control", [
         "sh",
         "-c",
-        `rm -f ${path}/found; for turn in $(seq 600); do [ -e ${path}/found ] && break; ` +
-          `${overwrite} https://172.20.0.2:6443/api/v1/namespaces/default/services/holder/status ` +
+        `rm -f ${path}/found; for i in $(seq 600); do [ -e ${path}/found ] && break; ` +
+          `${overwrite} https://172.20.0.2:6443/api/v1/namespaces/default/services/has-address/status ` +
           "> /dev/null; sleep 0.1; done",
       ]);
-      await found(lab(), "StatusContested holder");
+      await found(lab(), "StatusContested has-address");
       await lab().exec("control", ["touch", `${path}/found`]);
       await found(lab(), "SpeakersUnreachable node1");
       await nft(lab(), "delete table bridge closed\n");
-      await Promise.all([claims, rival]);
+      await Promise.all([arpRequests, overwriting]);
       const addresses = ["172.20.250.2-172.20.250.50"];
       await lab().kubectl(patch("ipaddresspool/a-main", { addresses }));
       await checker.expectRecovered({ isServed: true });
@@ -199,15 +199,15 @@ describeOnLab(
           "add chain bridge filtered forward { type filter hook forward priority 2; }\n" +
           "add rule bridge filtered forward ether type arp arp saddr ip 172.20.250.42 drop\n",
       );
-      await lab().apply(CLIENTS_FAIL.flatMap(({ cause }) => cause).join("\n---\n"));
+      await lab().apply(BROKEN_SERVICES.flatMap(({ cause }) => cause).join("\n---\n"));
       const { findings } = await checker.expectSettled({
         isServed: false,
-        findings: CLIENTS_FAIL.map(({ reason, name }) => `error ${reason} ${name}`),
+        findings: BROKEN_SERVICES.map(({ reason, name }) => `error ${reason} ${name}`),
         tolerated: ["warning PoolOutsideNetwork outside"],
       });
       await expectAlertsAgree(lab());
       const messages = findings.map(({ message }) => message);
-      for (const { name, reason } of CLIENTS_FAIL) {
+      for (const { name, reason } of BROKEN_SERVICES) {
         await eventually(
           async () => {
             const said = [
@@ -250,7 +250,7 @@ describeOnLab(
       await lab().exec(CLIENT, ["ip", "address", "flush", "dev", "eth0", "to", "172.20.240.0/20"]);
       await testEndsWith(lab(), "first", 0, /^1 of 1 Service is reachable\.\n/);
       await nft(lab(), "delete table bridge filtered\n");
-      await lab().kubectl(["delete", "services", ...CLIENTS_FAIL.map(({ name }) => name)]);
+      await lab().kubectl(["delete", "services", ...BROKEN_SERVICES.map(({ name }) => name)]);
       await lab().kubectl([
         "delete",
         "ipaddresspools,l2advertisements",
@@ -262,7 +262,7 @@ describeOnLab(
     });
 
     test("reports the share of connections that a broken pod network fails", async () => {
-      await lab().apply(SPREAD.join("\n---\n"));
+      await lab().apply(SPREAD_SERVICE.join("\n---\n"));
       const condition = async (): Promise<string> => {
         const { conditions = [] } = (await serviceOf(lab(), "spread")).status;
         const { reason, message } = conditions.find(({ type }) => type.endsWith("Announced")) ?? {};
@@ -297,7 +297,9 @@ describeOnLab(
         await changeFirewalls("-D");
       }
       await testEndsWith(lab(), "spread", 0, /^1 of 1 Service is reachable/);
-      await lab().kubectl(["delete", "-f", "-", "--wait=false"], { input: SPREAD.join("\n---\n") });
+      await lab().kubectl(["delete", "-f", "-", "--wait=false"], {
+        input: SPREAD_SERVICE.join("\n---\n"),
+      });
     });
 
     test("names an error in a resource", async () => {

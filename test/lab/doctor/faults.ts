@@ -25,16 +25,16 @@ const TAKEN = "172.20.250.2";
  * What works from the beginning. No pool assigns its addresses automatically, so that each Service
  * gets the intended one.
  */
-export const GOOD: readonly string[] = [
+export const WORKING_RESOURCES: readonly string[] = [
   ...announced("a-main", ["172.20.250.1-172.20.250.50"]),
   app({ name: "web", ...fromPool("a-main") }),
-  web("holder", "a-main", { "metallb.io/loadBalancerIPs": TAKEN }),
+  web("has-address", "a-main", { "metallb.io/loadBalancerIPs": TAKEN }),
   ...announced("tiny", ["172.20.247.1/32"]),
   web("first", "tiny"),
 ];
 
 /** A Service that is created while another machine has the first address of its pool. */
-export const LATE: readonly string[] = [
+export const LATE_SERVICE: readonly string[] = [
   ...announced("used", ["172.20.248.1-172.20.248.9"]),
   web("late", "used"),
 ];
@@ -46,7 +46,7 @@ export const WITH_CLOSED_PORT = web("gateway", "a-main").replace(
 );
 
 /** A Service with one pod on each node. */
-export const SPREAD: readonly string[] = [
+export const SPREAD_SERVICE: readonly string[] = [
   ...["node1", "node2"].map((nodeName) =>
     deployment({ name: "spread", replicas: 1, nodeName }).replace(
       "name: spread",
@@ -235,7 +235,7 @@ export const SIDE_EFFECTS: readonly string[] = ["warning PoolNotAnnounced silent
  * Services with an address that clients can't use. The test also gives 172.20.250.41 to another
  * machine, and drops the answers for .42.
  */
-export const CLIENTS_FAIL: readonly {
+export const BROKEN_SERVICES: readonly {
   readonly name: string;
   readonly reason: string;
   readonly cause: readonly string[];

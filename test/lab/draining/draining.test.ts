@@ -101,7 +101,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   }
 
   /** A busy connection to each address, so that packets are on their way whenever a VIP moves. */
-  async function talk(addresses: readonly string[] = VIPS): Promise<Traffic> {
+  async function startTraffic(addresses: readonly string[] = VIPS): Promise<Traffic> {
     // A reset can come only with a late retransmission.
     const silenceMs = WITHIN.timeoutMs;
     const load = { addresses, openConnections: addresses.length, pauseMs: 10, silenceMs };
@@ -150,9 +150,9 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   beforeEach(() => moveTo("node1"));
 
   test("keeps connections from A to B to C, and shows it", async () => {
-    const onFirst = await talk();
+    const onFirst = await startTraffic();
     await moveTo("node2");
-    const onSecond = await talk();
+    const onSecond = await startTraffic();
     await moveTo("node3");
     await onFirst.expectNoCut();
     await onSecond.expectNoCut();
@@ -167,16 +167,16 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   });
 
   test("keeps connections from A to B to A", async () => {
-    const onFirst = await talk();
+    const onFirst = await startTraffic();
     await moveTo("node2");
-    const onSecond = await talk();
+    const onSecond = await startTraffic();
     await moveTo("node1");
     await onFirst.expectNoCut();
     await onSecond.expectNoCut();
   });
 
   test("moves the VIPs off a cordoned node, and keeps their connections", async () => {
-    const traffic = await talk();
+    const traffic = await startTraffic();
     onTestFinished(async () => void (await lab().kubectl(["uncordon", "node1"])));
     await lab().kubectl(["cordon", "node1"]);
     await untilLeaves("node1");
@@ -198,7 +198,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     ];
     await lab().apply(manifests.join("---\n"));
     await until("the ingress to answer", () => lab().curl(CLIENT, `http://${shared}:443/`));
-    const traffic = await talk([shared]);
+    const traffic = await startTraffic([shared]);
     await lab().apply(deployment({ ...ingress, nodeName: "node3" }));
     await untilAnswerFrom(lab(), shared, "node3");
     await traffic.expectNoCut();
@@ -229,7 +229,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await until("node2 to know node1 in that network", async () => {
       assert.match(await run("node2", "nft list map ip herald latest"), /: 172\.21\.0\.1\b/);
     });
-    const traffic = await talk(addresses);
+    const traffic = await startTraffic(addresses);
     await moveTo("node2");
     await traffic.expectNoCut();
   });
@@ -240,7 +240,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     // Now the two nodes point to each other.
     await untilForwards("node1", "node2");
     await untilForwards("node2", "node1");
-    const traffic = await talk(CLUSTER);
+    const traffic = await startTraffic(CLUSTER);
     const before = await forwardedPackets();
     // conntrack fails if an entry expires while it deletes them, as a closed one can.
     const forget = CLUSTER.map(
@@ -254,7 +254,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   });
 
   test("keeps connections while all speakers are replaced", async () => {
-    const traffic = await talk();
+    const traffic = await startTraffic();
     await moveTo("node2");
     await moveTo("node3");
     const speakers = ["-n", "metallb-system"];
@@ -269,7 +269,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   });
 
   test("keeps connections when the leader's speaker stops, until its node is down", async () => {
-    const traffic = await talk(LOCAL);
+    const traffic = await startTraffic(LOCAL);
     onTestFinished(() => lab().restore("node1"));
     await lab().stopSpeaker("node1");
     await untilLeaves("node1");
@@ -311,7 +311,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   });
 
   test("repairs its rules after nft flush ruleset", async () => {
-    const traffic = await talk();
+    const traffic = await startTraffic();
     await run("node3", "nft flush ruleset");
     await untilForwards("node3", "node1");
     await moveTo("node3");

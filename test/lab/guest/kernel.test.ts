@@ -109,7 +109,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     }
   }
 
-  async function talk(): Promise<Traffic> {
+  async function startTraffic(): Promise<Traffic> {
     const addresses = [...VIPS.web, ...VIPS.local];
     const load = { addresses, openConnections: addresses.length, pauseMs: 10 };
     const traffic = await Traffic.served(lab(), load);
@@ -251,10 +251,10 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     test("keeps connections from A to B to A, as A and as B, with both policies", async () => {
       await guest().run("modprobe --all nft_dup_ipv4 nft_dup_ipv6");
       await moveBothTo("node2", GUEST);
-      const onOther = await talk();
+      const onOther = await startTraffic();
       await moveBothTo(GUEST, "node2");
       await onOther.expectNoCut();
-      const onGuest = await talk();
+      const onGuest = await startTraffic();
       await moveBothTo("node2", GUEST);
       await Promise.all([onOther.expectNoCut(), onGuest.expectNoCut()]);
       await moveBothTo(GUEST, "node2");

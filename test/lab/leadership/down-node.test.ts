@@ -17,7 +17,7 @@ import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { app, deployment, service } from "../walkthrough/manifests.ts";
-import { BUDGET, expectMembers, membersOf } from "./scene.ts";
+import { BUDGET, expectMembers, membersOf } from "./fixture.ts";
 
 const VIP = "172.20.250.10";
 const LOAD = { ...FREQUENT_PROBES, addresses: [VIP], udpPort: 443 };
@@ -129,9 +129,9 @@ describeOnLab(
       assert.equal(move.code, 0, move.stderr);
 
       const traffic = await Traffic.served(lab(), LOAD);
-      const cutApiConnections = await prepareApiCut(lab(), others);
+      const silenceApiConnections = await prepareApiOutage(lab(), others);
       const offAt = Date.now();
-      await Promise.all([lab().powerOff(victim), cutApiConnections()]);
+      await Promise.all([lab().powerOff(victim), silenceApiConnections()]);
       await traffic.untilServed(RECOVERY_MS);
       const lastMs = (await traffic.stop()).lastFailureAt - offAt;
       console.log(`the last connection failed ${Math.round(lastMs)} ms after the power cut`);
@@ -155,8 +155,11 @@ describeOnLab(
  * Returns a function that silences Herald's present connections to the API server, and the next new
  * one of each node, as if they all led to an API server that has lost its power.
  */
-async function prepareApiCut(lab: Lab, nodes: readonly string[]): Promise<() => Promise<unknown>> {
-  const cuts = nodes.map(async (node) => {
+async function prepareApiOutage(
+  lab: Lab,
+  nodes: readonly string[],
+): Promise<() => Promise<unknown>> {
+  const preparations = nodes.map(async (node) => {
     const { stdout } = await lab.exec(node, ["ss", "-Htnp", "dport = :6443 or dport = :443"]);
     const lines = stdout.split("\n").filter((line) => !line.includes("kube-proxy"));
     const ports = lines.flatMap((line) => /:(\d+) /.exec(line)?.[1] ?? []);
@@ -177,8 +180,8 @@ async function prepareApiCut(lab: Lab, nodes: readonly string[]): Promise<() => 
       onTestFinished(async () => void (await lab.exec(node, ["nft", "delete table inet deadapi"])));
     };
   });
-  const prepared = await Promise.all(cuts);
-  return () => Promise.all(prepared.map((cut) => cut()));
+  const prepared = await Promise.all(preparations);
+  return () => Promise.all(prepared.map((silence) => silence()));
 }
 
 /** The plugin, the metric, and the pod's event name the node. */

@@ -18,10 +18,10 @@ import {
   expectOneMove,
   firstOf,
   nodesOf,
-  setScene,
+  setUpFixture,
   speakersOf,
   watchAnswers,
-} from "./scene.ts";
+} from "./fixture.ts";
 
 const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -72,7 +72,7 @@ describeOnLab(
     let before: Leaders;
 
     beforeEach(async () => {
-      before = await setScene(lab());
+      before = await setUpFixture(lab());
     });
 
     test("its node loses power: only its VIPs fail over, and they don't fail back", async () => {

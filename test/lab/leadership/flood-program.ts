@@ -11,11 +11,11 @@ import { openUdpSocket } from "../../../speaker/linux/sockets/udp-socket.ts";
 import { SysError } from "../../../speaker/linux/sys-error.ts";
 
 /** What the program prints. */
-export interface FloodSeen {
+export interface FloodProgress {
   readonly sent: number;
 }
 
-const TURN_MS = 5;
+const SEND_INTERVAL_MS = 5;
 const SIZE = 64;
 
 const [address = "", port, rate] = process.argv.slice(2);
@@ -27,8 +27,11 @@ let sent = 0;
 
 setInterval(() => {
   for (const due = ((performance.now() - begin) / 1000) * Number(rate); sent < due; sent++) send();
-}, TURN_MS);
-setInterval(() => process.stdout.write(`${JSON.stringify({ sent } satisfies FloodSeen)}\n`), 1000);
+}, SEND_INTERVAL_MS);
+setInterval(
+  () => process.stdout.write(`${JSON.stringify({ sent } satisfies FloodProgress)}\n`),
+  1000,
+);
 process.stdin.resume().on("end", () => process.exit(0));
 
 function send(): void {

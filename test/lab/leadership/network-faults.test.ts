@@ -15,8 +15,8 @@ import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
-import type { FloodSeen } from "./flood-program.ts";
-import { BUDGET, expectMembers, speakersOf } from "./scene.ts";
+import { BUDGET, expectMembers, speakersOf } from "./fixture.ts";
+import type { FloodProgress } from "./flood-program.ts";
 
 const NODES = 4;
 const ADDRESSES = 30;
@@ -68,7 +68,7 @@ describeOnLab(
 
     test(`${FLOOD_RATE} invalid datagrams a second to a speaker move no VIP`, async () => {
       const before = await stateOf(lab());
-      const flood = await ClientProgram.start<FloodSeen>(
+      const flood = await ClientProgram.start<FloodProgress>(
         lab(),
         join(import.meta.dirname, "flood-program.ts"),
         [addressOf("node1"), String(PORT), String(FLOOD_RATE)],

@@ -18,15 +18,15 @@ import {
   expectMembers,
   membersOf,
   nodesOf,
-  setScene,
-} from "./scene.ts";
+  setUpFixture,
+} from "./fixture.ts";
 
 describeOnLab(
   "one node's secret",
   { name: "secrets", nodes: 3, herald: { controllers: 1 } },
   (lab) => {
     test("the key comes from the cluster's Secret, and isn't in any log", async () => {
-      await setScene(lab());
+      await setUpFixture(lab());
       const secret = (await lab().get("secret", "metallb-system", "memberlist")) as {
         data: { secretkey: string };
       };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { onTestFinished, test } from "vitest";
 import { whyNoLab } from "../../../lab/lab.ts";
 import { downAndCheckLogs } from "../logged-errors.ts";
-import { HERALD, Testbed } from "../situations/scene/testbed.ts";
+import { HERALD, Testbed } from "../situations/fixture/testbed.ts";
 import { NODES, playScenario } from "./scenario.ts";
 
 test("pauses, a stall, restarts, and a new node cost no pod, session, or VIP", async (context) => {

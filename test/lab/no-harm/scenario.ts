@@ -11,7 +11,7 @@ import { ClientProgram } from "../../../lab/observers/client-program.ts";
 import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { outputOf } from "../situations/client/wire.ts";
-import type { Testbed } from "../situations/scene/testbed.ts";
+import type { Testbed } from "../situations/fixture/testbed.ts";
 import type { Answer } from "./clients-program.ts";
 import { services, VIPS, workloads } from "./workloads.ts";
 

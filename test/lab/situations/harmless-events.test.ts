@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "vitest";
 import { seeds } from "../../seed.ts";
+import { describeOnTestbed } from "./fixture/describe-on-testbed.ts";
 import { harmlessSituation } from "./harmless-events.ts";
-import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
 import { expectRecovered, runSituation } from "./situation.ts";
 import { NODES } from "./situations.ts";
 

@@ -7,14 +7,14 @@ import { pool } from "../../../lab/resources.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { service } from "../walkthrough/manifests.ts";
 import { behindRouter, bgpManifests } from "./bgp/routed-network.ts";
-import { oneOf, pick } from "./scene/draw.ts";
-import { beNotReady } from "./scene/faults.ts";
-import { type Mode, SETUP_MS, type SituationScene } from "./scene/scene.ts";
-import { WEB } from "./scene/testbed.ts";
+import { beNotReady } from "./fixture/faults.ts";
+import { type Mode, SETUP_MS, type SituationFixture } from "./fixture/fixture.ts";
+import { oneOf, pick } from "./fixture/random-choice.ts";
+import { WEB } from "./fixture/testbed.ts";
 import type { Situation } from "./situation.ts";
 
 /** Returns the event that reverts it, if there is one. */
-type HarmlessEvent = (scene: SituationScene, random: Random) => Promise<Revert | undefined>;
+type HarmlessEvent = (fixture: SituationFixture, random: Random) => Promise<Revert | undefined>;
 type Revert = () => Promise<unknown>;
 
 const EVENTS: readonly HarmlessEvent[] = [
@@ -36,7 +36,7 @@ const IN_HERALD = ["-n", HERALD_NAMESPACE];
 /** By resource, the defaults that the API server doesn't fill in. */
 const DEFAULTS: Readonly<Record<Mode, Readonly<Record<string, object>>>> = {
   layer2: {
-    "l2advertisement/scene": {
+    "l2advertisement/situation": {
       ipAddressPools: [],
       nodeSelectors: [],
       serviceSelectors: [],
@@ -63,14 +63,14 @@ export function harmlessSituation(seed: number, mode: Mode): Situation {
   const situation: Situation = {
     name: `seed ${seed}`,
     title: `harmless events in ${mode} mode`,
-    async fault(scene) {
+    async fault(fixture) {
       const random = seededRandom(seed);
-      const node = oneOf(random, mode === "bgp" ? scene.lab.nodes : await leadingNodes(scene));
+      const node = oneOf(random, mode === "bgp" ? fixture.lab.nodes : await leadingNodes(fixture));
       const events = EVENTS.map((event) =>
-        play(event, scene, seededRandom(random.next() * 2 ** 32)),
+        play(event, fixture, seededRandom(random.next() * 2 ** 32)),
       );
-      // The scene must not be undone while an event still runs.
-      const all = [...events, beNotReady(scene, node, NOT_READY_MS)];
+      // The fixture must not be undone while an event still runs.
+      const all = [...events, beNotReady(fixture, node, NOT_READY_MS)];
       await Promise.allSettled(all);
       await Promise.all(all);
     },
@@ -80,16 +80,20 @@ export function harmlessSituation(seed: number, mode: Mode): Situation {
   return {
     ...situation,
     services: { prefixes: { ipv4: "172.20.250.", ipv6: IPV6_PREFIX } },
-    async network(scene) {
-      await scene.shell(CLIENT, `ip route add ${IPV6_PREFIX}/64 dev eth0`);
-      scene.onUndo(() => scene.shell(CLIENT, `ip route del ${IPV6_PREFIX}/64 dev eth0`));
+    async network(fixture) {
+      await fixture.shell(CLIENT, `ip route add ${IPV6_PREFIX}/64 dev eth0`);
+      fixture.onUndo(() => fixture.shell(CLIENT, `ip route del ${IPV6_PREFIX}/64 dev eth0`));
     },
   };
 }
 
-async function play(event: HarmlessEvent, scene: SituationScene, random: Random): Promise<void> {
+async function play(
+  event: HarmlessEvent,
+  fixture: SituationFixture,
+  random: Random,
+): Promise<void> {
   await pause(random.next() * 8000);
-  const revert = await event(scene, random);
+  const revert = await event(fixture, random);
   await pause(1000 + random.next() * 4000);
   await revert?.();
 }
@@ -101,19 +105,19 @@ function retry(lab: Lab, args: readonly string[], input = ""): Promise<string> {
 }
 
 /** Asks only for the IPv4 VIPs, because the host that asks isn't in the subnet of the others. */
-async function leadingNodes(scene: SituationScene): Promise<string[]> {
-  const leaders = await scene.leaders(scene.vips.filter((vip) => !vip.startsWith(IPV6_PREFIX)));
+async function leadingNodes(fixture: SituationFixture): Promise<string[]> {
+  const leaders = await fixture.leaders(fixture.vips.filter((vip) => !vip.startsWith(IPV6_PREFIX)));
   return [...new Set(leaders.values())].toSorted();
 }
 
 /** As GitOps tools do. `replace` also removes the annotations that Herald has added. */
-async function applyUnchanged(scene: SituationScene, random: Random): Promise<undefined> {
+async function applyUnchanged(fixture: SituationFixture, random: Random): Promise<undefined> {
   const verb = oneOf(random, ["apply", "apply --server-side --force-conflicts", "replace"]);
-  const input = scene.manifests() + (scene.mode === "bgp" ? bgpManifests("default") : "");
-  await retry(scene.lab, [...verb.split(" "), "-f", "-"], input);
+  const input = fixture.manifests() + (fixture.mode === "bgp" ? bgpManifests("default") : "");
+  await retry(fixture.lab, [...verb.split(" "), "-f", "-"], input);
 }
 
-async function writeDefaults({ lab, mode }: SituationScene, random: Random): Promise<Revert> {
+async function writeDefaults({ lab, mode }: SituationFixture, random: Random): Promise<Revert> {
   const write = async (valueOf: (value: unknown) => unknown): Promise<void> => {
     for (const [resource, defaults] of Object.entries(DEFAULTS[mode])) {
       const fields = Object.entries(defaults).map(([name, value]) => [name, valueOf(value)]);
@@ -125,7 +129,7 @@ async function writeDefaults({ lab, mode }: SituationScene, random: Random): Pro
   return () => write(() => null);
 }
 
-async function editMetadata({ lab }: SituationScene, random: Random): Promise<Revert> {
+async function editMetadata({ lab }: SituationFixture, random: Random): Promise<Revert> {
   const verb = oneOf(random, ["label", "annotate"]);
   const groups = [
     ["nodes"],
@@ -142,16 +146,16 @@ async function editMetadata({ lab }: SituationScene, random: Random): Promise<Re
   return () => edit("example.org/team-");
 }
 
-/** They get a pool of their own, which the scene's advertisement selects too. */
-async function addOtherServices(scene: SituationScene, random: Random): Promise<Revert> {
-  const { lab, mode } = scene;
+/** They get a pool of their own, which the fixture's advertisement selects too. */
+async function addOtherServices(fixture: SituationFixture, random: Random): Promise<Revert> {
+  const { lab, mode } = fixture;
   const cidr = mode === "bgp" ? "192.168.11.0/24" : "172.20.251.0/24";
   const services = Array.from({ length: oneOf(random, [1, 4, 8]) }, (_, index) =>
     service({ name: `other-${index}`, backend: WEB }),
   ).join("---\n");
   const input = `${services}---\n${pool("other", [cidr])}`;
   const remove: Revert = () => lab.kubectl(["delete", "--ignore-not-found", "-f", "-"], { input });
-  scene.onUndo(remove);
+  fixture.onUndo(remove);
   await lab.apply(input);
   const hasAddress = "--for=jsonpath={.status.loadBalancer.ingress}";
   await lab.kubectl(["wait", hasAddress, "--timeout=90s", "service/other-0"]);
@@ -162,27 +166,27 @@ async function addOtherServices(scene: SituationScene, random: Random): Promise<
  * The nodes get an address in the subnet of the IPv6 VIPs one by one, and lose it one by one. The
  * pauses are longer than the delays that speakers have for a new link and for a lost one.
  */
-async function joinSubnet(scene: SituationScene, random: Random): Promise<Revert> {
-  const { nodes } = scene.lab;
+async function joinSubnet(fixture: SituationFixture, random: Random): Promise<Revert> {
+  const { nodes } = fixture.lab;
   for (const [index, node] of pick(random, nodes, nodes.length).entries()) {
     if (index > 0) await pause(4000);
-    scene.onUndo(() => leaveSubnet(scene, node));
-    await scene.shell(node, `ip addr add ${IPV6_PREFIX}a:${index + 1}/64 dev eth0`);
+    fixture.onUndo(() => leaveSubnet(fixture, node));
+    await fixture.shell(node, `ip addr add ${IPV6_PREFIX}a:${index + 1}/64 dev eth0`);
   }
   return async () => {
     for (const [index, node] of pick(random, nodes, nodes.length).entries()) {
       if (index > 0) await pause(1500);
-      await leaveSubnet(scene, node);
+      await leaveSubnet(fixture, node);
     }
   };
 }
 
-function leaveSubnet(scene: SituationScene, node: string): Promise<void> {
-  return scene.shell(node, `ip -6 addr flush dev eth0 to ${IPV6_PREFIX}/64`);
+function leaveSubnet(fixture: SituationFixture, node: string): Promise<void> {
+  return fixture.shell(node, `ip -6 addr flush dev eth0 to ${IPV6_PREFIX}/64`);
 }
 
 /** The lab's controllers use their host's ports, so a new pod must wait for the old one's end. */
-async function restartControllers({ lab }: SituationScene): Promise<undefined> {
+async function restartControllers({ lab }: SituationFixture): Promise<undefined> {
   const selector = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
   const deployment = ["deployment/controller", ...IN_HERALD];
   const replicas = await lab.kubectl(["get", ...deployment, "--output=jsonpath={.spec.replicas}"]);

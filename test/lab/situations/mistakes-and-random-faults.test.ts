@@ -2,9 +2,9 @@
 import { test } from "vitest";
 import { seeds } from "../../seed.ts";
 import { expectAlertsAgree } from "../doctor/alerts.ts";
+import { describeOnTestbed } from "./fixture/describe-on-testbed.ts";
 import { MISTAKES } from "./mistakes.ts";
 import { NODES, randomSituation, RECOVERY_MS } from "./random-faults.ts";
-import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
 import { expectRecovered, runSituation } from "./situation.ts";
 
 const ROUNDS = process.env["HERALD_ROUNDS"];

@@ -4,11 +4,11 @@
  */
 import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
+import { nftSet } from "./fixture/faults.ts";
+import type { SituationFixture } from "./fixture/fixture.ts";
+import { addAddresses } from "./fixture/networks.ts";
 import { deployLocalApp, LOCAL_SERVICE } from "./network-situations.ts";
 import { EXCLUDE_LABEL } from "./node-situations.ts";
-import { nftSet } from "./scene/faults.ts";
-import { addAddresses } from "./scene/networks.ts";
-import type { SituationScene } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";
 
 const ONE_SERVICE = { count: 1, ipv4Only: true };
@@ -21,14 +21,14 @@ export const MISTAKES: readonly Situation[] = [
     title: "A firewall on the node drops all traffic of a `Local` Service",
     mayCut: "all",
     services: { ...ONE_SERVICE, spec: LOCAL_SERVICE },
-    network: (scene) => deployLocalApp(scene, "node1"),
-    async fault(scene) {
-      scene.onUndo(() => scene.shell("node1", "nft delete table inet mistake"));
-      await scene.shell(
+    network: (fixture) => deployLocalApp(fixture, "node1"),
+    async fault(fixture) {
+      fixture.onUndo(() => fixture.shell("node1", "nft delete table inet mistake"));
+      await fixture.shell(
         "node1",
         "nft add table inet mistake",
         "nft add chain inet mistake rules '{ type filter hook forward priority -10; }'",
-        `nft add rule inet mistake rules ct original ip daddr ${scene.vips.join()} drop`,
+        `nft add rule inet mistake rules ct original ip daddr ${fixture.vips.join()} drop`,
       );
     },
     clientFails: true,
@@ -38,7 +38,8 @@ export const MISTAKES: readonly Situation[] = [
     name: "old-machine",
     title: "An application moves into the cluster, and its old machine still has the IP",
     services: ONE_SERVICE,
-    earlyFault: (scene) => addAddresses(scene, { node: CONTROL_HOST, device: "eth0" }, scene.vips),
+    earlyFault: (fixture) =>
+      addAddresses(fixture, { node: CONTROL_HOST, device: "eth0" }, fixture.vips),
     clientFails: true,
     findings: ["error AddressConflict"],
   },
@@ -53,7 +54,8 @@ export const MISTAKES: readonly Situation[] = [
     name: "unknown-port-name",
     title: "The pods lack the named targetPort of one of two ports",
     services: ONE_SERVICE,
-    fault: (scene) => setPorts(scene, [HTTP, { name: "https", port: 443, targetPort: "https" }]),
+    fault: (fixture) =>
+      setPorts(fixture, [HTTP, { name: "https", port: 443, targetPort: "https" }]),
     clientFails: true,
     findings: ["error NoTargetPort"],
   },
@@ -61,7 +63,7 @@ export const MISTAKES: readonly Situation[] = [
     name: "only-udp",
     title: "A Service lists a port for both protocols, and the application uses only UDP",
     services: ONE_SERVICE,
-    fault: (scene) => setPorts(scene, [{ ...DNS, name: "tcp", protocol: "TCP" }, DNS]),
+    fault: (fixture) => setPorts(fixture, [{ ...DNS, name: "tcp", protocol: "TCP" }, DNS]),
     clientFails: true,
     findings: ["error ConnectionRefused"],
   },
@@ -70,7 +72,7 @@ export const MISTAKES: readonly Situation[] = [
     title: "The targetPort is wrong, and MetalLB's CRD has no field for the test's result",
     services: ONE_SERVICE,
     earlyFault: useCrdOfMetalLb,
-    fault: (scene) => setPorts(scene, [{ ...HTTP, targetPort: 9 }]),
+    fault: (fixture) => setPorts(fixture, [{ ...HTTP, targetPort: 9 }]),
     clientFails: true,
   },
   {
@@ -84,7 +86,7 @@ export const MISTAKES: readonly Situation[] = [
     title: "A node gets another IP address from DHCP",
     mayCut: { through: ["node2"] },
     services: { ipv4Only: true },
-    fault: (scene) => replaceAddress(scene, "node2", "172.20.0.52"),
+    fault: (fixture) => replaceAddress(fixture, "node2", "172.20.0.52"),
     findings: ["warning NodeUnreachable node2"],
     tolerated: ["warning SpeakersUnreachable", "warning NoSpeaker"],
   },
@@ -92,11 +94,11 @@ export const MISTAKES: readonly Situation[] = [
     name: "remote-node",
     title: "A control plane node is in another network, and reaches only the API server",
     services: { count: 10, ipv4Only: true },
-    async earlyFault(scene) {
-      scene.onUndo(() => scene.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}-`]));
-      await scene.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}=`]);
-      const others = nftSet([...scene.nodesExcept("node1"), CLIENT]);
-      await scene.filter([
+    async earlyFault(fixture) {
+      fixture.onUndo(() => fixture.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}-`]));
+      await fixture.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}=`]);
+      const others = nftSet([...fixture.nodesExcept("node1"), CLIENT]);
+      await fixture.filter([
         `iifname node1 oifname ${others} drop`,
         `iifname ${others} oifname node1 drop`,
       ]);
@@ -106,28 +108,35 @@ export const MISTAKES: readonly Situation[] = [
   },
 ];
 
-async function setPorts(scene: SituationScene, ports: readonly object[]): Promise<void> {
+async function setPorts(fixture: SituationFixture, ports: readonly object[]): Promise<void> {
   const patch = (value: readonly object[]): Promise<string> => {
     const change = JSON.stringify({ spec: { ports: value } });
-    return scene.lab.kubectl(["patch", "service", ...scene.services, "--type=merge", "-p", change]);
+    return fixture.lab.kubectl([
+      "patch",
+      "service",
+      ...fixture.services,
+      "--type=merge",
+      "-p",
+      change,
+    ]);
   };
-  scene.onUndo(() => patch([HTTP]));
+  fixture.onUndo(() => patch([HTTP]));
   await patch(ports);
 }
 
 /** Removes Herald's additions from the CRD of ServiceL2Status. */
-async function useCrdOfMetalLb(scene: SituationScene): Promise<void> {
+async function useCrdOfMetalLb(fixture: SituationFixture): Promise<void> {
   const patch = (operations: readonly object[]): Promise<string> =>
-    scene.lab.kubectl([
+    fixture.lab.kubectl([
       "patch",
       "crd/servicel2statuses.metallb.io",
       "--type=json",
       `--patch=${JSON.stringify(operations)}`,
     ]);
-  const { spec } = (await scene.lab.get("crd", "default", "servicel2statuses.metallb.io")) as {
+  const { spec } = (await fixture.lab.get("crd", "default", "servicel2statuses.metallb.io")) as {
     spec: unknown;
   };
-  scene.onUndo(() => patch([{ op: "replace", path: "/spec", value: spec }]));
+  fixture.onUndo(() => patch([{ op: "replace", path: "/spec", value: spec }]));
   const fields = "/spec/versions/0/schema/openAPIV3Schema/properties/status/properties";
   await patch(
     ["since", "reason", "mac", "test"].map((name) => ({ op: "remove", path: `${fields}/${name}` })),
@@ -135,11 +144,15 @@ async function useCrdOfMetalLb(scene: SituationScene): Promise<void> {
 }
 
 /** The node keeps its routes, because it never lacks an address in the subnet. */
-async function replaceAddress(scene: SituationScene, node: string, next: string): Promise<void> {
+async function replaceAddress(
+  fixture: SituationFixture,
+  node: string,
+  next: string,
+): Promise<void> {
   const replace = (from: string, to: string): Promise<void> =>
-    scene.shell(node, `ip addr add ${to}/16 dev eth0`, `ip addr del ${from}/16 dev eth0`);
-  const own = scene.testbed.addressOf(node);
-  await scene.sysctl(node, "net.ipv4.conf.eth0.promote_secondaries", 1);
-  scene.onUndo(() => replace(next, own));
+    fixture.shell(node, `ip addr add ${to}/16 dev eth0`, `ip addr del ${from}/16 dev eth0`);
+  const own = fixture.testbed.addressOf(node);
+  await fixture.sysctl(node, "net.ipv4.conf.eth0.promote_secondaries", 1);
+  fixture.onUndo(() => replace(next, own));
   await replace(own, next);
 }

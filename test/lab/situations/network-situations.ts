@@ -3,7 +3,8 @@ import { CLIENT } from "../../../lab/lab.ts";
 import { pause } from "../../../lab/poll.ts";
 import { nodeNamed } from "../../../lab/resources.ts";
 import { cachedHosts } from "./client/wire.ts";
-import { breakUpgrade, powerOff } from "./scene/faults.ts";
+import { breakUpgrade, powerOff } from "./fixture/faults.ts";
+import { type SituationFixture, mostFrequent } from "./fixture/fixture.ts";
 import {
   addSecondNetwork,
   addVipsToAllNodes,
@@ -12,8 +13,7 @@ import {
   imitateBalanceAlb,
   imitateWifiBridge,
   suppressArp,
-} from "./scene/networks.ts";
-import { type SituationScene, mostFrequent } from "./scene/scene.ts";
+} from "./fixture/networks.ts";
 import type { Situation } from "./situation.ts";
 
 const LOCAL_APP = "local";
@@ -27,16 +27,16 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     mayCut: "all",
     services: { count: 1, ipv4Only: true, spec: LOCAL_SERVICE },
     cache: "flush",
-    async network(scene) {
-      await suppressArp(scene);
-      await deployLocalApp(scene, "node1");
+    async network(fixture) {
+      await suppressArp(fixture);
+      await deployLocalApp(fixture, "node1");
     },
-    async fault(scene) {
-      await scene.testbed.undeploy(LOCAL_APP);
+    async fault(fixture) {
+      await fixture.testbed.undeploy(LOCAL_APP);
       // The VIP has no leader for a while, so there is no handover.
       await pause(2000);
-      scene.startClock();
-      await scene.testbed.deploy(LOCAL_APP, "node2");
+      fixture.startClock();
+      await fixture.testbed.deploy(LOCAL_APP, "node2");
     },
   },
   {
@@ -53,10 +53,10 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     tolerated: ["warning AddressConflict"],
     services: { ipv4Only: true },
     cache: "flush",
-    async fault(scene) {
-      await enableLocalProxyArp(scene);
-      scene.testbed.signalSpeakers(scene.lab.nodes, "SIGKILL");
-      await scene.testbed.untilSpeakersReady();
+    async fault(fixture) {
+      await enableLocalProxyArp(fixture);
+      fixture.testbed.signalSpeakers(fixture.lab.nodes, "SIGKILL");
+      await fixture.testbed.untilSpeakersReady();
     },
   },
   {
@@ -66,7 +66,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     findings: ["warning NoSpeaker"],
     cache: "flush",
     network: filterSpoofing,
-    fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
+    fault: async (fixture) => breakUpgrade(fixture, await fixture.busiestNode()),
     watchSeconds: 3,
   },
   {
@@ -74,8 +74,8 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     title: "New Services in a network in which the nodes have no address",
     tolerated: ["warning PoolOutsideNetwork"],
     services: { prefixes: { ipv4: "203.0.113.", ipv6: "2001:db8::" } },
-    network: (scene) =>
-      addSecondNetwork(scene, (host) =>
+    network: (fixture) =>
+      addSecondNetwork(fixture, (host) =>
         host === CLIENT ? ["203.0.113.100/24", "2001:db8::100/64"] : [],
       ),
   },
@@ -83,13 +83,13 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     name: "two-interfaces",
     title: "New Services on two named interfaces, one of them outside of the VIPs' subnet",
     services: { advertisement: { interfaces: ["eth0", "lan"] } },
-    async network(scene) {
-      await addSecondNetwork(scene, (host) => {
-        const number = scene.hosts.indexOf(host) + 1;
+    async network(fixture) {
+      await addSecondNetwork(fixture, (host) => {
+        const number = fixture.hosts.indexOf(host) + 1;
         return [`172.21.0.${number}/24`, `fd00:21::${number}/64`];
       });
-      const half = scene.vips.filter((_, index) => index % 2 === 0);
-      await scene.shell(CLIENT, ...half.map((vip) => `ip route add ${vip} dev lan`));
+      const half = fixture.vips.filter((_, index) => index % 2 === 0);
+      await fixture.shell(CLIENT, ...half.map((vip) => `ip route add ${vip} dev lan`));
     },
   },
   {
@@ -97,12 +97,12 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     title: "A new `Local` Service whose VIP is also configured on all nodes",
     findings: ["error UnexpectedARPReply", "warning NodeAddressInPool"],
     services: { count: 1, spec: LOCAL_SERVICE },
-    async network(scene) {
-      await addVipsToAllNodes(scene);
-      await deployLocalApp(scene, "node2");
+    async network(fixture) {
+      await addVipsToAllNodes(fixture);
+      await deployLocalApp(fixture, "node2");
       // The kernel of a node without the pod has answered first. Only a leader corrects that.
-      const entry = `lladdr ${await scene.lab.nodeMac("node1")} dev eth0 nud reachable`;
-      await scene.shell(CLIENT, ...scene.vips.map((vip) => `ip neigh replace ${vip} ${entry}`));
+      const entry = `lladdr ${await fixture.lab.nodeMac("node1")} dev eth0 nud reachable`;
+      await fixture.shell(CLIENT, ...fixture.vips.map((vip) => `ip neigh replace ${vip} ${entry}`));
     },
   },
   {
@@ -114,11 +114,11 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     toleratedOfNetwork: ["warning UnexpectedARPReply", "warning NodeAddressInPool"],
     services: { ipv4Only: true },
     network: addVipsToAllNodes,
-    async fault(scene) {
+    async fault(fixture) {
       // Kernels serve the client before the speakers have elected leaders.
       await pause(3000);
-      const cached = await cachedHosts(scene.lab, scene.vips);
-      await powerOff(scene, mostFrequent([...cached.values()]));
+      const cached = await cachedHosts(fixture.lab, fixture.vips);
+      await powerOff(fixture, mostFrequent([...cached.values()]));
     },
   },
   {
@@ -126,7 +126,7 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     title: "New Services on a bond in the mode balance-alb (imitated)",
     services: { ipv4Only: true, advertisement: ONLY_NODE1 },
     cache: "flush",
-    network: (scene) => imitateBalanceAlb(scene, "node1"),
+    network: (fixture) => imitateBalanceAlb(fixture, "node1"),
     watchSeconds: 8,
   },
   {
@@ -134,13 +134,13 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     title: "New Services on a node behind a Wi-Fi bridge (imitated)",
     services: { ipv4Only: true, advertisement: ONLY_NODE1 },
     cache: "flush",
-    network: (scene) => imitateWifiBridge(scene, "node1"),
+    network: (fixture) => imitateWifiBridge(fixture, "node1"),
     watchSeconds: 12,
   },
 ];
 
 /** Runs the pod of `LOCAL_SERVICE` on this node. */
-export async function deployLocalApp(scene: SituationScene, node: string): Promise<void> {
-  scene.onUndo(() => scene.testbed.undeploy(LOCAL_APP));
-  await scene.testbed.deploy(LOCAL_APP, node);
+export async function deployLocalApp(fixture: SituationFixture, node: string): Promise<void> {
+  fixture.onUndo(() => fixture.testbed.undeploy(LOCAL_APP));
+  await fixture.testbed.deploy(LOCAL_APP, node);
 }

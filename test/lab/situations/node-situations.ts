@@ -15,10 +15,10 @@ import {
   reportNotReady,
   split,
   throttle,
-} from "./scene/faults.ts";
-import { addAddresses } from "./scene/networks.ts";
-import { SETUP_MS, type SituationScene } from "./scene/scene.ts";
-import { WEB } from "./scene/testbed.ts";
+} from "./fixture/faults.ts";
+import { SETUP_MS, type SituationFixture } from "./fixture/fixture.ts";
+import { addAddresses } from "./fixture/networks.ts";
+import { WEB } from "./fixture/testbed.ts";
 import type { Expectation, Situation } from "./situation.ts";
 
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
@@ -29,23 +29,23 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "The leader loses power",
     mayCut: "busiest node",
     findings: ["warning NodeDown"],
-    fault: async (scene) => powerOff(scene, await scene.busiestNode()),
+    fault: async (fixture) => powerOff(fixture, await fixture.busiestNode()),
   },
   {
     name: "node-returns",
     title: "A former leader returns after a power loss, and open connections stay open",
     mayCut: "busiest node",
-    async fault(scene, client) {
-      const { lab, testbed } = scene;
-      const former = await scene.busiestNode();
-      await powerOff(scene, former);
+    async fault(fixture, client) {
+      const { lab, testbed } = fixture;
+      const former = await fixture.busiestNode();
+      await powerOff(fixture, former);
       await Promise.all([client.untilServed(SETUP_MS), client.untilOpen()]);
-      scene.startClock();
+      fixture.startClock();
       await lab.restore(former);
       await testbed.untilSpeakersReady([former]);
       return async () => {
         await client.untilOpen();
-        const { length } = client.results(scene.clockStartMs).cuts;
+        const { length } = client.results(fixture.clockStartMs).cuts;
         assert.ok(length === 0, `its return cut ${length} connections`);
       };
     },
@@ -55,25 +55,25 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     name: "reboot",
     title: "A former leader boots, and its kube-proxy is 10 s late",
     mayCut: "busiest node",
-    async fault(scene, client) {
+    async fault(fixture, client) {
       const {
         lab,
         testbed,
         vips: [vip = ""],
-      } = scene;
-      const node = await scene.busiestNode();
-      await powerOff(scene, node);
+      } = fixture;
+      const node = await fixture.busiestNode();
+      await powerOff(fixture, node);
       await client.untilServed(SETUP_MS);
-      scene.startClock();
+      fixture.startClock();
       await lab.restore(node, { kubeProxy: false });
       await testbed.untilSpeakersReady([node]);
       await pause(10_000);
       const early = await nextHops(lab, ROUTER, vip);
       await lab.restore(node);
       return async () => {
-        if (scene.mode !== "bgp") return;
+        if (fixture.mode !== "bgp") return;
         assert.ok(!early.includes(testbed.addressOf(node)), "the router used the node too early");
-        await expectNextHops(scene, lab.nodes.length);
+        await expectNextHops(fixture, lab.nodes.length);
       };
     },
   },
@@ -83,29 +83,29 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     mayCut: "busiest node",
     // The lab's kubelet doesn't use the switch, so it keeps renewing the node's Lease.
     findings: ["warning NodeUnreachable"],
-    fault: async (scene) => split(scene, [await scene.busiestNode()]),
+    fault: async (fixture) => split(fixture, [await fixture.busiestNode()]),
   },
   {
     name: "healed-partition",
     title: "A partition heals, and then the node on the router's side loses power",
     mayCut: "all",
     findings: ["warning NodeDown"],
-    async fault(scene) {
+    async fault(fixture) {
       // The gratuitous ARPs of the first election would repair the router's cache by chance.
       await pause(28_000);
-      const [node = ""] = scene.nodesExcept(await scene.busiestNode());
+      const [node = ""] = fixture.nodesExcept(await fixture.busiestNode());
       const side = [node, CLIENT, BACKEND_HOST];
-      const healOutbound = await dropFrom(scene, side);
-      const healInbound = await dropTo(scene, side);
-      await untilClientUses(scene, node);
+      const healOutbound = await dropFrom(fixture, side);
+      const healInbound = await dropTo(fixture, side);
+      await untilClientUses(fixture, node);
       // The node yields before the other leaders can notice that it was their rival.
       await healInbound();
       await pause(2000);
       await healOutbound();
-      await scene.leaders();
+      await fixture.leaders();
       await pause(3000);
-      scene.startClock();
-      await powerOff(scene, node);
+      fixture.startClock();
+      await powerOff(fixture, node);
     },
   },
   {
@@ -114,10 +114,10 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     // A deaf node announces all VIPs once, and their leaders correct that a moment later.
     mayCut: "all",
     findings: ["warning NodeUnreachable"],
-    async fault(scene) {
-      const leader = await scene.busiestNode();
-      await pinNeighbors(scene, leader);
-      await scene.filter([`oifname ${leader} drop`]);
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
+      await pinNeighbors(fixture, leader);
+      await fixture.filter([`oifname ${leader} drop`]);
     },
   },
   {
@@ -125,8 +125,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "The leader receives ARP, but no IP packets",
     mayCut: "busiest node",
     findings: ["warning NodeUnreachable"],
-    async fault(scene) {
-      await scene.filter([`oifname ${await scene.busiestNode()} ether type != arp drop`]);
+    async fault(fixture) {
+      await fixture.filter([`oifname ${await fixture.busiestNode()} ether type != arp drop`]);
     },
   },
   {
@@ -134,10 +134,10 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "`k3s-killall.sh` runs on the leader",
     mayCut: "busiest node",
     findings: ["warning SpeakersUnreachable"],
-    async fault(scene) {
-      const leader = await scene.busiestNode();
-      scene.onUndo(() => scene.lab.restore(leader));
-      await scene.lab.killAll(leader);
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
+      fixture.onUndo(() => fixture.lab.restore(leader));
+      await fixture.lab.killAll(leader);
     },
   },
   {
@@ -145,12 +145,12 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "The leader is NotReady without kubelet and kube-proxy, and the pod is replaced",
     mayCut: "all",
     tolerated: ["warning NodeNotReady"],
-    async fault(scene) {
-      const { lab, testbed } = scene;
-      const leader = await scene.busiestNode();
-      scene.onUndo(() => lab.restore(leader));
+    async fault(fixture) {
+      const { lab, testbed } = fixture;
+      const leader = await fixture.busiestNode();
+      fixture.onUndo(() => lab.restore(leader));
       await lab.stopAgent(leader);
-      await reportNotReady(scene, leader);
+      await reportNotReady(fixture, leader);
       const oldPod = await lab.kubectl(["get", "pods", `--selector=app=${WEB}`, "-o", "name"]);
       await lab.kubectl(["delete", oldPod.trim()]);
       await testbed.deploy(WEB, BACKEND_HOST);
@@ -159,7 +159,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "not-ready",
     title: "The leader is NotReady for 25 s, and still forwards",
-    fault: async (scene) => beNotReady(scene, await scene.busiestNode(), 25_000),
+    fault: async (fixture) => beNotReady(fixture, await fixture.busiestNode(), 25_000),
     watchSeconds: 3,
   },
   {
@@ -167,15 +167,15 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "A leader with 70 more IP addresses is excluded from load balancers",
     mayCut: "busiest node",
     cache: "flush",
-    async fault(scene) {
-      const node = await scene.busiestNode();
+    async fault(fixture) {
+      const node = await fixture.busiestNode();
       const addresses = Array.from({ length: 70 }, (_, index) => `172.20.255.${index + 1}`);
-      await addAddresses(scene, { node, device: "eth0" }, addresses);
+      await addAddresses(fixture, { node, device: "eth0" }, addresses);
       // The speaker notices the addresses first.
       await pause(3000);
-      scene.onUndo(() => scene.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}-`]));
-      await scene.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}=`]);
-      return leadsNothing(scene, node);
+      fixture.onUndo(() => fixture.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}-`]));
+      await fixture.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}=`]);
+      return leadsNothing(fixture, node);
     },
   },
   {
@@ -183,10 +183,10 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "The leader loses power, and the other speakers stall half of the time",
     mayCut: "busiest node",
     findings: ["warning NodeDown"],
-    async fault(scene) {
-      const leader = await scene.busiestNode();
-      throttle(scene, scene.nodesExcept(leader), { pauseMs: 400, runMs: 400 });
-      await powerOff(scene, leader);
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
+      throttle(fixture, fixture.nodesExcept(leader), { pauseMs: 400, runMs: 400 });
+      await powerOff(fixture, leader);
     },
   },
   {
@@ -194,10 +194,10 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "The leader loses power, and another host replays its datagrams",
     mayCut: "busiest node",
     findings: ["warning NodeDown"],
-    async fault(scene) {
-      const leader = await scene.busiestNode();
-      await replayDatagrams(scene, leader);
-      await powerOff(scene, leader);
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
+      await replayDatagrams(fixture, leader);
+      await powerOff(fixture, leader);
     },
   },
   {
@@ -207,18 +207,18 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     findings: ["warning NodeDown"],
     // The busiest of three nodes has at least a third of the 300 VIPs.
     services: { count: 150 },
-    async fault(scene) {
-      const leader = await scene.busiestNode();
-      const vips = [...(await scene.leaders())].flatMap(([vip, node]) =>
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
+      const vips = [...(await fixture.leaders())].flatMap(([vip, node]) =>
         node === leader ? vip : [],
       );
-      const stopRecording = await recordAnnouncements(scene.lab);
-      scene.onUndo(stopRecording);
+      const stopRecording = await recordAnnouncements(fixture.lab);
+      fixture.onUndo(stopRecording);
       // As on busy nodes, the survivors run only half of the time.
-      throttle(scene, scene.nodesExcept(leader), { pauseMs: 50, runMs: 50 });
-      await powerOff(scene, leader);
+      throttle(fixture, fixture.nodesExcept(leader), { pauseMs: 50, runMs: 50 });
+      await powerOff(fixture, leader);
       return async () => {
-        await leadersOf(scene.lab, vips);
+        await leadersOf(fixture.lab, vips);
         const takeovers = (await stopRecording()).filter(({ sender }) => sender !== leader);
         const wrong = vips.filter((vip) => {
           const senders = takeovers.filter((each) => each.vip === vip).map(({ sender }) => sender);
@@ -232,26 +232,26 @@ export const NODE_SITUATIONS: readonly Situation[] = [
 ];
 
 /** Exactly one node answers for each VIP, and it's never this one. */
-export function leadsNothing(scene: SituationScene, node: string): Expectation {
+export function leadsNothing(fixture: SituationFixture, node: string): Expectation {
   return async () => {
-    const leaders = await leadersOf(scene.lab, scene.vips);
+    const leaders = await leadersOf(fixture.lab, fixture.vips);
     assert.ok(![...leaders.values()].includes(node), "the old leader keeps its VIPs");
   };
 }
 
-async function untilClientUses(scene: SituationScene, node: string): Promise<void> {
+async function untilClientUses(fixture: SituationFixture, node: string): Promise<void> {
   const usesNode = async (): Promise<boolean> => {
-    const cached = await cachedHosts(scene.lab, scene.vips);
-    return scene.vips.every((vip) => cached.get(vip) === node);
+    const cached = await cachedHosts(fixture.lab, fixture.vips);
+    return fixture.vips.every((vip) => cached.get(vip) === node);
   };
   await poll(usesNode, { timeoutMs: SETUP_MS, what: `the client to send all VIPs to ${node}` });
 }
 
 /** Without this, a node that receives nothing stops sending when its own ARP cache expires. */
-async function pinNeighbors(scene: SituationScene, node: string): Promise<void> {
-  scene.onUndo(() => scene.shell(node, "ip neigh flush dev eth0 nud permanent"));
-  for (const other of scene.nodesExcept(node)) {
-    const entry = `${scene.testbed.addressOf(other)} lladdr ${await scene.lab.nodeMac(other)}`;
-    await scene.shell(node, `ip neigh replace ${entry} dev eth0 nud permanent`);
+async function pinNeighbors(fixture: SituationFixture, node: string): Promise<void> {
+  fixture.onUndo(() => fixture.shell(node, "ip neigh flush dev eth0 nud permanent"));
+  for (const other of fixture.nodesExcept(node)) {
+    const entry = `${fixture.testbed.addressOf(other)} lladdr ${await fixture.lab.nodeMac(other)}`;
+    await fixture.shell(node, `ip neigh replace ${entry} dev eth0 nud permanent`);
   }
 }

@@ -5,8 +5,8 @@
 import { silenceSwitch } from "../../../lab/cluster/link-faults.ts";
 import { HOSTNAME_LABEL } from "../../../lab/kubelet/pods.ts";
 import { pause } from "../../../lab/poll.ts";
-import { powerOff, replaceSpeakers } from "./scene/faults.ts";
-import type { SituationScene } from "./scene/scene.ts";
+import { powerOff, replaceSpeakers } from "./fixture/faults.ts";
+import type { SituationFixture } from "./fixture/fixture.ts";
 import type { Situation } from "./situation.ts";
 
 const PAUSE_MS = 2_000;
@@ -21,7 +21,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
-    fault: (scene) => powerOff(scene, "node1"),
+    fault: (fixture) => powerOff(fixture, "node1"),
     watchSeconds: 5,
   },
   {
@@ -31,11 +31,11 @@ export const POD_SITUATIONS: readonly Situation[] = [
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
-    async fault(scene) {
-      await replaceSpeakers(scene);
+    async fault(fixture) {
+      await replaceSpeakers(fixture);
       await pause(3_000);
-      scene.startClock();
-      await powerOff(scene, "node1");
+      fixture.startClock();
+      await powerOff(fixture, "node1");
     },
     watchSeconds: 5,
   },
@@ -45,7 +45,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
     mayCut: { through: ["node1"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
-    fault: (scene) => pauseNode(scene, "node1"),
+    fault: (fixture) => pauseNode(fixture, "node1"),
     watchSeconds: 2,
   },
   {
@@ -54,10 +54,10 @@ export const POD_SITUATIONS: readonly Situation[] = [
     mayCut: { through: ["node1", "node2"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
-    async fault(scene) {
-      await pauseNode(scene, "node1");
+    async fault(fixture) {
+      await pauseNode(fixture, "node1");
       await pause(1_000);
-      await pauseNode(scene, "node2");
+      await pauseNode(fixture, "node2");
     },
     watchSeconds: 2,
   },
@@ -68,10 +68,10 @@ export const POD_SITUATIONS: readonly Situation[] = [
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
-    async fault(scene) {
-      await pauseNode(scene, "node1");
+    async fault(fixture) {
+      await pauseNode(fixture, "node1");
       await pause(1_000);
-      await powerOff(scene, "node2");
+      await powerOff(fixture, "node2");
     },
     watchSeconds: 2,
   },
@@ -84,20 +84,20 @@ export const POD_SITUATIONS: readonly Situation[] = [
       advertisement: { nodeSelectors: [{ matchLabels: { [HOSTNAME_LABEL]: "node1" } }] },
     },
     network: runPods,
-    fault: (scene) => pauseNode(scene, "node1"),
+    fault: (fixture) => pauseNode(fixture, "node1"),
     watchSeconds: 2,
   },
 ];
 
 /** One pod on node1, and one on node2. Herald marks no pods without an owner. */
-async function runPods({ lab }: SituationScene): Promise<void> {
+async function runPods({ lab }: SituationFixture): Promise<void> {
   const containers = [{ name: "web", image: "lab/backend", ports: [{ containerPort: 8080 }] }];
   for (const nodeName of ["node1", "node2"]) {
     const name = `${APP}-${nodeName}`;
     const labels = { ...selector, node: nodeName };
     const template = { metadata: { labels }, spec: { nodeName, containers } };
     const spec = { selector: { matchLabels: labels }, template };
-    // It stays for the next scene. No other Service selects its pod.
+    // It stays for the next fixture. No other Service selects its pod.
     await lab.apply(
       JSON.stringify({ apiVersion: "apps/v1", kind: "Deployment", metadata: { name }, spec }),
     );
@@ -106,7 +106,7 @@ async function runPods({ lab }: SituationScene): Promise<void> {
 }
 
 /** As a VM for a snapshot: the node sends no frame, and its speaker doesn't run. */
-async function pauseNode({ lab, testbed }: SituationScene, node: string): Promise<void> {
+async function pauseNode({ lab, testbed }: SituationFixture, node: string): Promise<void> {
   await silenceSwitch(lab.name, [node], PAUSE_MS);
   testbed.signalSpeakers([node], "SIGSTOP");
   await pause(PAUSE_MS);

@@ -9,50 +9,53 @@ import type { Checker } from "../checker/checker.ts";
 import { behindRouter, expectNextHops, REMOTE_CLIENT } from "./bgp/routed-network.ts";
 import type { CutRule } from "./client/cuts.ts";
 import { cachedHosts, leadersOf } from "./client/wire.ts";
-import { oneOf, pick } from "./scene/draw.ts";
-import { closeMembershipPort, nftSet, powerOff, split, throttle } from "./scene/faults.ts";
-import type { Mode, SituationScene } from "./scene/scene.ts";
+import { closeMembershipPort, nftSet, powerOff, split, throttle } from "./fixture/faults.ts";
+import type { Mode, SituationFixture } from "./fixture/fixture.ts";
+import { oneOf, pick } from "./fixture/random-choice.ts";
 import { FINDINGS_OF_TESTBED, type Situation } from "./situation.ts";
 
 /** With four nodes, a partition can leave both sides without a quorum. */
 export const NODES = 4;
 
-/** Starts a fault on these nodes. It lasts until the scene undoes it. */
-type Fault = (scene: SituationScene, nodes: readonly string[]) => unknown;
+/** Starts a fault on these nodes. It lasts until the fixture undoes it. */
+type Fault = (fixture: SituationFixture, nodes: readonly string[]) => unknown;
 
 const FAULTS: Readonly<Record<string, Fault>> = {
-  async "power loss"(scene, nodes) {
-    for (const node of nodes) await powerOff(scene, node);
+  async "power loss"(fixture, nodes) {
+    for (const node of nodes) await powerOff(fixture, node);
   },
-  async "no carrier"(scene, nodes) {
+  async "no carrier"(fixture, nodes) {
     for (const node of nodes) {
-      scene.onUndo(() => scene.lab.restore(node));
-      await scene.shell("switch", `ip link set ${node} down`);
+      fixture.onUndo(() => fixture.lab.restore(node));
+      await fixture.shell("switch", `ip link set ${node} down`);
     }
   },
   partition: split,
-  "partition with the client": (scene, nodes) => split(scene, [...nodes, CLIENT]),
-  "partition with the API server": (scene, nodes) =>
-    split(scene, [...nodes, CONTROL_HOST, BACKEND_HOST]),
-  "no sending": (scene, nodes) => scene.filter([`iifname ${nftSet(nodes)} drop`]),
-  "no reception": (scene, nodes) => scene.filter([`oifname ${nftSet(nodes)} drop`]),
+  "partition with the client": (fixture, nodes) => split(fixture, [...nodes, CLIENT]),
+  "partition with the API server": (fixture, nodes) =>
+    split(fixture, [...nodes, CONTROL_HOST, BACKEND_HOST]),
+  "no sending": (fixture, nodes) => fixture.filter([`iifname ${nftSet(nodes)} drop`]),
+  "no reception": (fixture, nodes) => fixture.filter([`oifname ${nftSet(nodes)} drop`]),
   "closed port": closeMembershipPort,
-  "packet loss": (scene, nodes) =>
-    scene.filter([
+  "packet loss": (fixture, nodes) =>
+    fixture.filter([
       `iifname ${nftSet(nodes)} numgen random mod 100 < 30 drop`,
       `oifname ${nftSet(nodes)} numgen random mod 100 < 30 drop`,
     ]),
-  "no large datagrams": (scene, nodes) =>
-    scene.filter([`iifname ${nftSet(nodes)} udp dport ${MEMBERSHIP_PORT} meta length > 400 drop`]),
-  "no API server": (scene, nodes) => scene.filter([`iifname ${nftSet(nodes)} tcp dport 6443 drop`]),
-  SIGSTOP(scene, nodes) {
-    scene.onUndo(() => scene.testbed.signalSpeakers(nodes, "SIGCONT"));
-    scene.testbed.signalSpeakers(nodes, "SIGSTOP");
+  "no large datagrams": (fixture, nodes) =>
+    fixture.filter([
+      `iifname ${nftSet(nodes)} udp dport ${MEMBERSHIP_PORT} meta length > 400 drop`,
+    ]),
+  "no API server": (fixture, nodes) =>
+    fixture.filter([`iifname ${nftSet(nodes)} tcp dport 6443 drop`]),
+  SIGSTOP(fixture, nodes) {
+    fixture.onUndo(() => fixture.testbed.signalSpeakers(nodes, "SIGCONT"));
+    fixture.testbed.signalSpeakers(nodes, "SIGSTOP");
   },
-  SIGTERM: (scene, nodes) => scene.testbed.signalSpeakers(nodes, "SIGTERM"),
-  SIGKILL: (scene, nodes) => scene.testbed.signalSpeakers(nodes, "SIGKILL"),
-  "little CPU time": (scene, nodes) => throttle(scene, nodes, { pauseMs: 190, runMs: 10 }),
-  "node selector": (scene, nodes) => scene.selectNodes(nodes),
+  SIGTERM: (fixture, nodes) => fixture.testbed.signalSpeakers(nodes, "SIGTERM"),
+  SIGKILL: (fixture, nodes) => fixture.testbed.signalSpeakers(nodes, "SIGKILL"),
+  "little CPU time": (fixture, nodes) => throttle(fixture, nodes, { pauseMs: 190, runMs: 10 }),
+  "node selector": (fixture, nodes) => fixture.selectNodes(nodes),
 };
 
 /** With these, no load balancer can serve the client steadily. */
@@ -98,8 +101,8 @@ function leavesTester(steps: readonly Step[]): boolean {
 
 function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
   // A deaf node announces all VIPs once, and their leaders correct that a moment later.
-  const isDeaf = mode === "layer2" && steps.some(({ name }) => name === "no reception");
-  if (isDeaf || !leavesOneNode(steps)) return { mayCut: "all" };
+  const receivesNothing = mode === "layer2" && steps.some(({ name }) => name === "no reception");
+  if (receivesNothing || !leavesOneNode(steps)) return { mayCut: "all" };
   const through = steps
     .filter(({ name }) => !HARMLESS[mode].includes(name))
     .flatMap(({ name, nodes }) =>
@@ -127,10 +130,10 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
     title: steps.map(({ name, nodes }) => `${name} (${nodes.join(", ")})`).join(", "),
     services: { count: 12 },
     ...cutRuleOf(steps, mode),
-    async fault(scene, client) {
-      const endFaults = scene.checkpoint();
+    async fault(fixture, client) {
+      const endFaults = fixture.checkpoint();
       for (const { start, nodes, delayMs } of steps) {
-        await start(scene, nodes);
+        await start(fixture, nodes);
         await pause(delayMs);
       }
       await pause(durationMs);
@@ -140,16 +143,16 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
         await checker().expectSettled({ ...check, tolerated: TOLERATED, mayAwaitTest });
       }
       await endFaults();
-      await scene.testbed.untilSpeakersReady();
+      await fixture.testbed.untilSpeakersReady();
       await checker().expectRecovered({ ...check, tolerated: FINDINGS_OF_TESTBED });
-      return () => (mode === "bgp" ? expectNextHops(scene, NODES) : expectCachedLeaders(scene));
+      return () => (mode === "bgp" ? expectNextHops(fixture, NODES) : expectCachedLeaders(fixture));
     },
   };
   return mode === "bgp" ? behindRouter(situation, { peer: "guide" }) : situation;
 }
 
 /** A former leader still forwards, so a stale cache would only show when that node fails. */
-async function expectCachedLeaders({ lab, vips }: SituationScene): Promise<void> {
+async function expectCachedLeaders({ lab, vips }: SituationFixture): Promise<void> {
   const leaders = await leadersOf(lab, vips);
   const cached = await cachedHosts(lab, vips);
   for (const [vip, leader] of leaders) {

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "vitest";
 import { BGP_SITUATIONS } from "./bgp/bgp-situations.ts";
 import { limitsCuts } from "./client/cuts.ts";
-import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
+import { describeOnTestbed } from "./fixture/describe-on-testbed.ts";
 import { expectRecovered, runSituation, type Situation } from "./situation.ts";
 import { NODES, SITUATIONS } from "./situations.ts";
 

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
 import { pause } from "../../../lab/poll.ts";
 import { type CapturedAnnouncement, recordAnnouncements } from "./client/wire.ts";
+import { breakUpgrade, closeMembershipPort, replaceSpeakers, throttle } from "./fixture/faults.ts";
+import type { SituationFixture } from "./fixture/fixture.ts";
 import { leadsNothing } from "./node-situations.ts";
-import { breakUpgrade, closeMembershipPort, replaceSpeakers, throttle } from "./scene/faults.ts";
-import type { SituationScene } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";
 
 export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "crash",
     title: "The leader's speaker crashes and restarts, and open connections stay open",
-    fault: async (scene) => scene.lab.crashSpeaker(await scene.busiestNode()),
+    fault: async (fixture) => fixture.lab.crashSpeaker(await fixture.busiestNode()),
     watchSeconds: 8,
   },
   {
@@ -20,11 +20,11 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     title: "The leader's speaker gets SIGTERM and stays away, and its VIPs move",
     mayCut: "busiest node",
     cache: "flush",
-    async fault(scene) {
-      const leader = await scene.busiestNode();
-      scene.onUndo(() => scene.lab.restore(leader));
-      await scene.lab.stopSpeaker(leader);
-      return leadsNothing(scene, leader);
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
+      fixture.onUndo(() => fixture.lab.restore(leader));
+      await fixture.lab.stopSpeaker(leader);
+      return leadsNothing(fixture, leader);
     },
   },
   {
@@ -39,7 +39,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     mayCut: "busiest node",
     findings: ["warning NoSpeaker"],
     cache: "flush",
-    fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
+    fault: async (fixture) => breakUpgrade(fixture, await fixture.busiestNode()),
     // The VIPs move when the hold ends.
     watchSeconds: 22,
   },
@@ -49,13 +49,13 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     mayCut: "busiest node",
     findings: ["warning NoSpeaker"],
     cache: "flush",
-    async fault(scene) {
-      const leader = await scene.busiestNode();
+    async fault(fixture) {
+      const leader = await fixture.busiestNode();
       const taint = "example.org/no-speaker:NoSchedule";
-      await scene.lab.kubectl(["taint", "node", leader, taint]);
-      scene.onUndo(() => scene.lab.kubectl(["taint", "node", leader, `${taint}-`]));
-      await scene.testbed.deleteSpeakerPods(leader);
-      return leadsNothing(scene, leader);
+      await fixture.lab.kubectl(["taint", "node", leader, taint]);
+      fixture.onUndo(() => fixture.lab.kubectl(["taint", "node", leader, `${taint}-`]));
+      await fixture.testbed.deleteSpeakerPods(leader);
+      return leadsNothing(fixture, leader);
     },
   },
   {
@@ -64,20 +64,20 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     mayCut: "all",
     services: { count: 20 },
     cache: "flush",
-    async fault(scene) {
-      const { lab, testbed, vips } = scene;
-      const openPort = await closeMembershipPort(scene, lab.nodes);
+    async fault(fixture) {
+      const { lab, testbed, vips } = fixture;
+      const openPort = await closeMembershipPort(fixture, lab.nodes);
       testbed.signalSpeakers(lab.nodes, "SIGKILL");
-      throttle(scene, lab.nodes, { pauseMs: 80, runMs: 20 });
+      throttle(fixture, lab.nodes, { pauseMs: 80, runMs: 20 });
       await testbed.untilSpeakersReady();
       await pause(6000);
       await openPort();
-      scene.startClock();
+      fixture.startClock();
       return async () => {
         // Until they meet, starved speakers miss each other's probes, and several can announce.
-        await scene.leaders();
+        await fixture.leaders();
         const stopRecording = await recordAnnouncements(lab);
-        scene.onUndo(stopRecording);
+        fixture.onUndo(stopRecording);
         await pause(5000);
         const announcements = await stopRecording();
         const moves = vips.reduce((sum, vip) => sum + countMoves(vip, announcements), 0);
@@ -103,7 +103,7 @@ function countMoves(vip: string, announcements: readonly CapturedAnnouncement[])
   return senders.slice(1).filter((sender, index) => sender !== senders[index]).length;
 }
 
-async function addForeignStatus(scene: SituationScene): Promise<void> {
+async function addForeignStatus(fixture: SituationFixture): Promise<void> {
   const node = {
     apiVersion: "v1",
     kind: "Node",
@@ -111,7 +111,7 @@ async function addForeignStatus(scene: SituationScene): Promise<void> {
     spec: { taints: [{ key: "example.org/no-speaker", effect: "NoSchedule" }] },
   };
   const labels = {
-    "metallb.io/service-name": scene.services[0],
+    "metallb.io/service-name": fixture.services[0],
     "metallb.io/service-namespace": "default",
   };
   const status = {
@@ -120,11 +120,11 @@ async function addForeignStatus(scene: SituationScene): Promise<void> {
     metadata: { name: "l2-x7k2p", namespace: HERALD_NAMESPACE, labels },
   };
   const input = JSON.stringify({ apiVersion: "v1", kind: "List", items: [node, status] });
-  scene.onUndo(() => scene.lab.kubectl(["delete", "--ignore-not-found", "-f", "-"], { input }));
-  await scene.lab.apply(input);
+  fixture.onUndo(() => fixture.lab.kubectl(["delete", "--ignore-not-found", "-f", "-"], { input }));
+  await fixture.lab.apply(input);
   const object = ["servicel2status", status.metadata.name, "-n", HERALD_NAMESPACE];
   const patch = JSON.stringify({ status: { node: node.metadata.name } });
-  await scene.lab.kubectl([
+  await fixture.lab.kubectl([
     "patch",
     ...object,
     "--subresource=status",

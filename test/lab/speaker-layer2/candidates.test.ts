@@ -31,7 +31,7 @@ import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../../lib/placement/exclusion-label.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { type AppOptions, BUSY, app, deployment, service } from "../walkthrough/manifests.ts";
-import type { ConnectionTried } from "./waiting-client-program.ts";
+import type { ConnectionAttempt } from "./waiting-client-program.ts";
 
 const POOL = pool("main", ["172.20.250.10-172.20.250.60"]);
 const EDGE_LABEL = "test.herald/edge";
@@ -120,7 +120,7 @@ describeOnLab(
       await setSolicitations(lab(), MAX_SOLICITATIONS);
       onTestFinished(() => setSolicitations(lab(), DEFAULT_SOLICITATIONS));
 
-      const clients = await ClientProgram.start<ConnectionTried>(
+      const clients = await ClientProgram.start<ConnectionAttempt>(
         lab(),
         join(import.meta.dirname, "waiting-client-program.ts"),
         ["80", ...addresses],

@@ -1,13 +1,13 @@
 /**
- * Connects to each address until that works, and prints a `ConnectionTried` for each attempt. Ends
- * with its standard input.
+ * Connects to each address until that works, and prints a `ConnectionAttempt` for each attempt.
+ * Ends with its standard input.
  *
  * Usage: `node waiting-client-program.ts PORT ADDRESS..`
  */
 import { connect } from "node:net";
 
 /** What the program prints: an attempt that has begun, failed with an error, or succeeded. */
-export interface ConnectionTried {
+export interface ConnectionAttempt {
   readonly address: string;
   readonly result: "begun" | "connected" | string;
   readonly ms: number;
@@ -18,7 +18,11 @@ const [port, ...addresses] = process.argv.slice(2);
 function tryOnce(address: string): void {
   const begin = performance.now();
   const print = (result: string): void => {
-    const attempt: ConnectionTried = { address, result, ms: Math.round(performance.now() - begin) };
+    const attempt: ConnectionAttempt = {
+      address,
+      result,
+      ms: Math.round(performance.now() - begin),
+    };
     process.stdout.write(`${JSON.stringify(attempt)}\n`);
   };
   const connection = connect({ host: address, port: Number(port) }, () => {

@@ -142,14 +142,14 @@ async function threeServices(lab: Lab): Promise<void> {
 }
 
 /** Maximum number of additional Services until a second node announces one. */
-const MOST_MORE = 5;
+const MAX_EXTRA_SERVICES = 5;
 
 async function oneNodeEach(lab: Lab): Promise<void> {
   const leaders = await Promise.all(SERVICES.map((name) => settledLeader(lab, name)));
   // Each address has its own order of nodes. But if all other speakers are paused when an address
   // is assigned, any speaker can take it. The next address shows the order.
   const more: string[] = [];
-  while (new Set(leaders).size === 1 && more.length < MOST_MORE) {
+  while (new Set(leaders).size === 1 && more.length < MAX_EXTRA_SERVICES) {
     const name = `more${more.length}`;
     more.push(name);
     await lab.apply(service({ name, backend: SERVICES[0] }));

@@ -1,13 +1,13 @@
 /** The situations with BGP. They need a testbed with `NODES` nodes, and FRR and BIRD. */
 import assert from "node:assert/strict";
-import { beNotReady } from "../scene/faults.ts";
+import { beNotReady } from "../fixture/faults.ts";
 import type { Situation } from "../situation.ts";
 import { SITUATIONS } from "../situations.ts";
 import { behindRouter } from "./routed-network.ts";
 import { ROUTER_SITUATIONS } from "./router-situations.ts";
 
 /** With this many VIPs, 99 of the client's 100 rounds use each node. */
-const VIPS = 12;
+const VIP_COUNT = 12;
 
 const VARIANTS = {
   guide: { suffix: "", title: "BGP with a hold time of 9 s" },
@@ -29,7 +29,7 @@ export const BGP_NODE_SITUATIONS: readonly Situation[] = [
   },
   {
     ...overBgp("not-ready", "a node is NotReady for 22 s, and still forwards"),
-    fault: (scene) => beNotReady(scene, "node1", 22_000),
+    fault: (fixture) => beNotReady(fixture, "node1", 22_000),
   },
   { ...overBgp("crash", "a speaker crashes and restarts"), mayCut: "all" },
   { ...overBgp("pause", "a node with one of two pods pauses for 2 s"), mayCut: "none" },
@@ -46,7 +46,7 @@ function overBgp(name: string, title: string, peer: keyof typeof VARIANTS = "gui
   const changes = {
     name: `bgp-${name}${variant.suffix}`,
     title: `${variant.title}: ${title}`,
-    services: { ...situation.services, count: VIPS },
+    services: { ...situation.services, count: VIP_COUNT },
   };
   return behindRouter({ ...situation, ...changes }, { peer });
 }

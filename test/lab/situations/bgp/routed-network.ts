@@ -1,4 +1,4 @@
-/** A router between the nodes and the client. Each change lasts until the scene is undone. */
+/** A router between the nodes and the client. Each change lasts until the fixture is undone. */
 import assert from "node:assert/strict";
 import { namespaceOf } from "../../../../lab/cluster/hosts.ts";
 import { batch } from "../../../../lab/cluster/topology.ts";
@@ -6,7 +6,7 @@ import { eventually } from "../../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
 import { CLIENT } from "../../../../lab/lab.ts";
 import { Bird, fileOfGuide, Frr, nextHops, withoutHoldTime } from "../../bgp/routers.ts";
-import { type SituationScene, SETUP_MS } from "../scene/scene.ts";
+import { type SituationFixture, SETUP_MS } from "../fixture/fixture.ts";
 import type { Situation } from "../situation.ts";
 
 /** The nodes' default gateway. */
@@ -37,7 +37,7 @@ exit
 `;
 
 /** FRR with dynamic neighbors, and then these lines. */
-export function frrOf({ lab }: SituationScene, more = ""): Router {
+export function frrOf({ lab }: SituationFixture, more = ""): Router {
   const frr = new Frr(lab, ROUTER);
   return {
     start: () => frr.start(FRR_CONFIGURATION + more),
@@ -47,7 +47,7 @@ export function frrOf({ lab }: SituationScene, more = ""): Router {
 }
 
 /** BIRD with the configuration of the guide. */
-export function birdOf({ lab }: SituationScene): Router {
+export function birdOf({ lab }: SituationFixture): Router {
   const bird = new Bird(lab, ROUTER);
   return {
     start: () => bird.start(fileOfGuide("bird.conf")),
@@ -64,14 +64,14 @@ export type Peer = "default" | "guide" | "bfd";
 export interface Routing {
   readonly peer: Peer;
   /** The default is `frrFor(peer)`. */
-  readonly router?: (scene: SituationScene) => Router;
+  readonly router?: (fixture: SituationFixture) => Router;
   /** Number of nodes that advertise the VIPs before the fault. The default is all. */
   readonly hops?: number;
 }
 
 /** FRR with dynamic neighbors, and with BFD if the peer has it. */
-export function frrFor(peer: Peer): (scene: SituationScene) => Router {
-  return (scene) => frrOf(scene, peer === "bfd" ? fileOfGuide("frr-bfd.conf") : "");
+export function frrFor(peer: Peer): (fixture: SituationFixture) => Router {
+  return (fixture) => frrOf(fixture, peer === "bfd" ? fileOfGuide("frr-bfd.conf") : "");
 }
 
 /** The same situation in BGP mode. Its fault starts when the router has all next hops. */
@@ -85,21 +85,21 @@ export function behindRouter(situation: Situation, routing: Routing): Situation 
     services: { ...situation.services, mode: "bgp", ipv4Only: true, prefixes },
     client: REMOTE_CLIENT,
     cache: "keep",
-    async network(scene) {
-      await routeOverBgp(scene, router(scene), peer);
-      await situation.network?.(scene);
+    async network(fixture) {
+      await routeOverBgp(fixture, router(fixture), peer);
+      await situation.network?.(fixture);
     },
-    async untilReady(scene) {
-      await untilNextHops(scene, hops ?? scene.lab.nodes.length);
-      if (peer === "bfd") await untilBfdIsUp(scene);
+    async untilReady(fixture) {
+      await untilNextHops(fixture, hops ?? fixture.lab.nodes.length);
+      if (peer === "bfd") await untilBfdIsUp(fixture);
     },
   };
 }
 
 /** Starts the router with the client behind it, and advertises all pools to it. */
-async function routeOverBgp(scene: SituationScene, router: Router, peer: Peer): Promise<void> {
-  const { lab } = scene;
-  await addRemoteClient(scene);
+async function routeOverBgp(fixture: SituationFixture, router: Router, peer: Peer): Promise<void> {
+  const { lab } = fixture;
+  await addRemoteClient(fixture);
   // All scenes have the same VIPs. The conntrack entry of a failed connection of an earlier one
   // would also make a new connection from that port fail.
   for (const node of lab.nodes) {
@@ -107,12 +107,12 @@ async function routeOverBgp(scene: SituationScene, router: Router, peer: Peer): 
   }
   // By default, Linux sends everything from one address over the same node. The policy 1 would
   // use the hash of the client's socket, which a veth passes on, and a retransmission changes.
-  await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_fields", ADDRESSES_AND_PORTS);
-  await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 3);
-  scene.onUndo(() => router.stop());
+  await fixture.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_fields", ADDRESSES_AND_PORTS);
+  await fixture.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 3);
+  fixture.onUndo(() => router.stop());
   await router.start();
   const kinds = "bgppeers,bgpadvertisements,bfdprofiles";
-  scene.onUndo(() => lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]));
+  fixture.onUndo(() => lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]));
   await lab.apply(bgpManifests(peer));
 }
 
@@ -124,7 +124,7 @@ export function bgpManifests(peer: Peer): string {
 }
 
 /** Changes these fields in the spec of the BGPPeer. */
-export async function editPeer({ lab }: SituationScene, spec: object): Promise<void> {
+export async function editPeer({ lab }: SituationFixture, spec: object): Promise<void> {
   const patch = ["--type=merge", "-p", JSON.stringify({ spec })];
   await lab.kubectl(["patch", "bgppeer/router", "-n", HERALD_NAMESPACE, ...patch]);
 }
@@ -135,7 +135,7 @@ function manifestOf(peer: Peer): string {
   return peer === "guide" ? ofGuide : withoutHoldTime(ofGuide);
 }
 
-function untilBfdIsUp({ lab }: SituationScene): Promise<void> {
+function untilBfdIsUp({ lab }: SituationFixture): Promise<void> {
   const list = ["get", "bgpsessionstates", "-n", HERALD_NAMESPACE];
   return eventually(
     async () => {
@@ -147,7 +147,10 @@ function untilBfdIsUp({ lab }: SituationScene): Promise<void> {
 }
 
 /** @throws AssertionError unless the router has this many next hops for each VIP. */
-export async function expectNextHops({ lab, vips }: SituationScene, count: number): Promise<void> {
+export async function expectNextHops(
+  { lab, vips }: SituationFixture,
+  count: number,
+): Promise<void> {
   for (const vip of vips) {
     const { length } = await nextHops(lab, ROUTER, vip);
     assert.ok(length === count, `the route to ${vip} has ${length} of ${count} next hops`);
@@ -155,20 +158,20 @@ export async function expectNextHops({ lab, vips }: SituationScene, count: numbe
 }
 
 /** Waits until the router has this many next hops for each VIP. */
-function untilNextHops(scene: SituationScene, count: number): Promise<void> {
-  return eventually(() => expectNextHops(scene, count), {
+function untilNextHops(fixture: SituationFixture, count: number): Promise<void> {
+  return eventually(() => expectNextHops(fixture, count), {
     timeoutMs: SETUP_MS,
     what: "the router's routes",
   });
 }
 
-async function addRemoteClient(scene: SituationScene): Promise<void> {
-  const namespace = namespaceOf(scene.lab.name, REMOTE_CLIENT);
+async function addRemoteClient(fixture: SituationFixture): Promise<void> {
+  const namespace = namespaceOf(fixture.lab.name, REMOTE_CLIENT);
   await batch(undefined, [`netns add ${namespace}`]);
-  scene.onUndo(() => batch(undefined, [`netns del ${namespace}`]));
-  await scene.shell(ROUTER, `ip link add lan up type veth peer name eth0 netns ${namespace}`);
-  scene.onUndo(() => scene.shell(ROUTER, "ip link del lan"));
-  await scene.shell(ROUTER, "ip addr add 198.51.100.1/24 dev lan");
+  fixture.onUndo(() => batch(undefined, [`netns del ${namespace}`]));
+  await fixture.shell(ROUTER, `ip link add lan up type veth peer name eth0 netns ${namespace}`);
+  fixture.onUndo(() => fixture.shell(ROUTER, "ip link del lan"));
+  await fixture.shell(ROUTER, "ip addr add 198.51.100.1/24 dev lan");
   await batch(namespace, [
     "link set eth0 up",
     "addr add 198.51.100.2/24 dev eth0",

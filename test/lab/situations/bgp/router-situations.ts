@@ -4,8 +4,8 @@ import { setCable } from "../../../../lab/cluster/topology.ts";
 import { eventually } from "../../../../lab/eventually.ts";
 import { pause } from "../../../../lab/poll.ts";
 import { Bird } from "../../bgp/routers.ts";
-import { replaceSpeakers } from "../scene/faults.ts";
-import { SETUP_MS, type SituationScene } from "../scene/scene.ts";
+import { replaceSpeakers } from "../fixture/faults.ts";
+import { SETUP_MS, type SituationFixture } from "../fixture/fixture.ts";
 import type { Situation } from "../situation.ts";
 import { NODES } from "../situations.ts";
 import {
@@ -30,7 +30,7 @@ interface RouterSituation
    */
   readonly hasRestarted?: true;
   /** Starts when the router has all next hops. At the end, it must have them again. */
-  readonly fault: (scene: SituationScene, router: Router) => Promise<unknown>;
+  readonly fault: (fixture: SituationFixture, router: Router) => Promise<unknown>;
 }
 
 const LOCAL_APP = "local";
@@ -45,48 +45,48 @@ const SITUATIONS: readonly RouterSituation[] = [
     name: "bgp-resets",
     title: "BGP: FRR resets its sessions three times",
     mayCut: "a tenth",
-    fault: (_scene, frr) => repeat(() => frr.run("clear bgp *")),
+    fault: (_fixture, frr) => repeat(() => frr.run("clear bgp *")),
   },
   {
     name: "bgp-resets-static",
     title: "BGP: FRR resets the sessions of its static neighbors three times",
     mayCut: "a tenth",
     router: frrWithStaticNeighbors,
-    fault: (_scene, frr) => repeat(() => frr.run("clear bgp *")),
+    fault: (_fixture, frr) => repeat(() => frr.run("clear bgp *")),
   },
   {
     name: "bgp-resets-bird",
     title: "BGP: BIRD resets its sessions three times",
     mayCut: "a tenth",
     router: birdOf,
-    fault: (_scene, bird) => repeat(() => bird.run('restart "node*"')),
+    fault: (_fixture, bird) => repeat(() => bird.run('restart "node*"')),
   },
   {
     name: "bgp-frr-first-restart",
     title: "BGP: FRR restarts for the first time",
     mayCut: "all",
-    fault: (_scene, frr) => restart(frr, 0),
+    fault: (_fixture, frr) => restart(frr, 0),
   },
   {
     name: "bgp-frr-restarts",
     title: "BGP: FRR restarts a second time, so its next hops are already sorted",
     hasRestarted: true,
     mayCut: "all",
-    fault: (_scene, frr) => restart(frr, 0),
+    fault: (_fixture, frr) => restart(frr, 0),
   },
   {
     name: "bgp-bird-restarts",
     title: "BGP: BIRD restarts",
     mayCut: "all",
     router: birdOf,
-    fault: (_scene, bird) => restart(bird, 0),
+    fault: (_fixture, bird) => restart(bird, 0),
   },
   {
     name: "bgp-router-away",
     title: "BGP: BIRD stops for 13 s, until shortly before MetalLB's next attempt",
     mayCut: "all",
     router: birdOf,
-    fault: (_scene, bird) => restart(bird, 13_000),
+    fault: (_fixture, bird) => restart(bird, 13_000),
   },
   {
     name: "bgp-router-pauses",
@@ -100,40 +100,40 @@ const SITUATIONS: readonly RouterSituation[] = [
     name: "bgp-router-link",
     title: "BGP: the router's link goes down three times, for 1 s each",
     mayCut: "all",
-    fault: (scene) => flap(scene, ROUTER),
+    fault: (fixture) => flap(fixture, ROUTER),
   },
   {
     name: "bgp-router-link-bfd",
     title: "BGP with BFD: the router's link goes down three times, for 1 s each",
     mayCut: "all",
     peer: "bfd",
-    fault: (scene) => flap(scene, ROUTER),
+    fault: (fixture) => flap(fixture, ROUTER),
   },
   {
     name: "bgp-node-link",
     title: "BGP: a node's link goes down three times, for 1 s each",
-    fault: (scene) => flap(scene, "node2"),
+    fault: (fixture) => flap(fixture, "node2"),
   },
   {
     name: "bgp-node-link-bfd",
     title: "BGP with BFD: a node's link goes down three times, for 1 s each",
     mayCut: "all",
     peer: "bfd",
-    fault: (scene) => flap(scene, "node2"),
+    fault: (fixture) => flap(fixture, "node2"),
   },
   {
     name: "bgp-router-setting",
     title: "BGP: a new setting of FRR resets its neighbors",
     mayCut: "a tenth",
     router: frrWithStaticNeighbors,
-    fault: (_scene, frr) => configureNeighbors(frr, "neighbor nodes ebgp-multihop 2"),
+    fault: (_fixture, frr) => configureNeighbors(frr, "neighbor nodes ebgp-multihop 2"),
   },
   {
     name: "bgp-neighbors-shut-down",
     title: "BGP: FRR's neighbors are shut down for 2 s",
     mayCut: "all",
     router: frrWithStaticNeighbors,
-    async fault(_scene, frr) {
+    async fault(_fixture, frr) {
       await configureNeighbors(frr, "neighbor nodes shutdown");
       await pause(2_000);
       await configureNeighbors(frr, "no neighbor nodes shutdown");
@@ -143,8 +143,8 @@ const SITUATIONS: readonly RouterSituation[] = [
     name: "bgp-hold-time",
     title: "BGP: you set `holdTime: 9s`",
     mayCut: "a tenth",
-    async fault(scene, frr) {
-      await editPeer(scene, { holdTime: "9s" });
+    async fault(fixture, frr) {
+      await editPeer(fixture, { holdTime: "9s" });
       await eventually(
         async () => {
           const sessions = String(await frr.run("show bgp neighbors"));
@@ -171,34 +171,34 @@ function situationOf(situation: RouterSituation): Situation {
   const plain: Situation = {
     ...situation,
     services: { spec },
-    async network(scene) {
+    async network(fixture) {
       if (!isLocal) return;
-      scene.onUndo(() => scene.testbed.undeploy(LOCAL_APP));
-      await scene.testbed.deploy(LOCAL_APP, "node1");
+      fixture.onUndo(() => fixture.testbed.undeploy(LOCAL_APP));
+      await fixture.testbed.deploy(LOCAL_APP, "node1");
     },
-    async fault(scene) {
-      await fault(scene, router(scene));
-      return () => expectNextHops(scene, hops);
+    async fault(fixture) {
+      await fault(fixture, router(fixture));
+      return () => expectNextHops(fixture, hops);
     },
     watchSeconds: 2,
   };
   const routed = behindRouter(plain, { peer, router, hops });
   return {
     ...routed,
-    async untilReady(scene) {
-      await routed.untilReady?.(scene);
+    async untilReady(fixture) {
+      await routed.untilReady?.(fixture);
       if (situation.hasRestarted !== true) return;
       await pause(CALM_MS);
-      await restart(router(scene), 0);
-      await routed.untilReady?.(scene);
+      await restart(router(fixture), 0);
+      await routed.untilReady?.(fixture);
     },
   };
 }
 
-function frrWithStaticNeighbors(scene: SituationScene): Router {
-  const { lab, testbed } = scene;
+function frrWithStaticNeighbors(fixture: SituationFixture): Router {
+  const { lab, testbed } = fixture;
   const neighbors = lab.nodes.map((node) => `neighbor ${testbed.addressOf(node)} peer-group nodes`);
-  return frrOf(scene, ["router bgp 64513", ...neighbors, "exit", ""].join("\n"));
+  return frrOf(fixture, ["router bgp 64513", ...neighbors, "exit", ""].join("\n"));
 }
 
 function configureNeighbors(frr: Router, line: string): Promise<unknown> {
@@ -219,9 +219,9 @@ async function restart(router: Router, awayMs: number): Promise<void> {
 }
 
 /** Both ends lose their carrier. */
-function flap(scene: SituationScene, host: string): Promise<void> {
-  const { name } = scene.lab;
-  scene.onUndo(() => setCable(name, host, "up"));
+function flap(fixture: SituationFixture, host: string): Promise<void> {
+  const { name } = fixture.lab;
+  fixture.onUndo(() => setCable(name, host, "up"));
   return repeat(async () => {
     await setCable(name, host, "down");
     await pause(1_000);

@@ -1,6 +1,6 @@
 /** Which open connections a situation may cut. */
 import { type Attempt, addressesOf } from "../../../../lab/observers/traffic.ts";
-import { type Mode, mostFrequent, type SituationScene } from "../scene/scene.ts";
+import { type Mode, mostFrequent, type SituationFixture } from "../fixture/fixture.ts";
 
 /** The number of connections that the client keeps open in each situation. */
 export const OPEN_CONNECTIONS = 60;
@@ -20,7 +20,7 @@ export interface CutRule {
 }
 
 /** Says which connections broke that must not. Undefined if there are none. */
-export type CutJudge = (cuts: readonly Attempt[]) => string | undefined;
+export type CutCheck = (cuts: readonly Attempt[]) => string | undefined;
 
 /** Whether the rule forbids any cuts in this mode. */
 export function limitsCuts(rule: CutRule, mode: Mode): boolean {
@@ -28,12 +28,12 @@ export function limitsCuts(rule: CutRule, mode: Mode): boolean {
 }
 
 /** Call it before the fault. */
-export async function startCutJudge(scene: SituationScene, rule: CutRule): Promise<CutJudge> {
-  if (!limitsCuts(rule, scene.mode)) return () => undefined;
+export async function startCutCheck(fixture: SituationFixture, rule: CutRule): Promise<CutCheck> {
+  if (!limitsCuts(rule, fixture.mode)) return () => undefined;
 
   const { mayCut } = rule;
   const limit = mayCut === "a tenth" ? OPEN_CONNECTIONS / 10 : 0;
-  const leaders = namesNodes(rule) ? await scene.leaders() : new Map<string, string>();
+  const leaders = namesNodes(rule) ? await fixture.leaders() : new Map<string, string>();
   const nodes = typeof mayCut === "object" ? [...mayCut.through] : [];
   if (mayCut === "busiest node") nodes.push(mostFrequent([...leaders.values()]));
   return (all) => {

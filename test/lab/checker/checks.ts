@@ -3,43 +3,43 @@ import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 
 /** What one command or the page says about a Service. */
-export type Claim = Pick<ServiceReport, "state" | "health">;
+export type SourceReport = Pick<ServiceReport, "state" | "health">;
 
 /** All that Herald says about one Service. */
-export interface ServiceWord {
+export interface ReportedService {
   /** "namespace/name". */
   readonly service: string;
   /** Each TCP and UDP port on each of its IP addresses. */
-  readonly targets: readonly Target[];
+  readonly targets: readonly ProbeTarget[];
   /** The condition metallb.io/Announced. */
   readonly condition?: { readonly status: string; readonly reason: string } | undefined;
   /** By source, such as "doctor". Null if the source leaves the Service out. */
-  readonly claims: Readonly<Record<string, Claim | null>>;
+  readonly reports: Readonly<Record<string, SourceReport | null>>;
   readonly isGreenOnPage: boolean;
   readonly awaitsTest: boolean;
 }
 
-export interface Target {
+export interface ProbeTarget {
   readonly host: string;
   readonly port: number;
   readonly protocol: "TCP" | "UDP";
 }
 
 /** All that Herald says at one moment. */
-export interface Word {
-  readonly services: readonly ServiceWord[];
+export interface ReportedState {
+  readonly services: readonly ReportedService[];
   /** The findings of `doctor`. */
   readonly findings: readonly Problem[];
 }
 
 /** How many of the client's connections to a Service work. */
-export type Served = "all" | "some" | "none";
+export type ServedShare = "all" | "some" | "none";
 
 /**
  * A finding is written as "SEVERITY REASON SUBJECT", such as "warning NodeDown node1". Without the
  * severity or the subject, any will do.
  */
-export interface Expected {
+export interface ExpectedState {
   /** Whether the client is served on all Services. If undefined, either will do. */
   readonly isServed?: boolean;
   /** The findings that `doctor` must have. */
@@ -54,7 +54,7 @@ export interface Expected {
 }
 
 /** What Herald has asked of the API server in the last `QUIET_MS`. */
-export interface Traffic {
+export interface RecentApiTraffic {
   /** One line for each write, without the renewals of the Lease. */
   readonly writes: readonly string[];
   readonly connections: number;
@@ -70,23 +70,23 @@ const MAX_CONNECTIONS = 1;
  *
  * @param served by "namespace/name"
  */
-export function judgeWord(
-  word: Word,
-  served: ReadonlyMap<string, Served>,
-  expected: Expected,
+export function checkReportedState(
+  reported: ReportedState,
+  served: ReadonlyMap<string, ServedShare>,
+  expected: ExpectedState,
 ): string[] {
   return [
-    ...judgeClient(served, expected),
-    ...word.services.flatMap((each) => judgeService(each, served.get(each.service) ?? "none")),
-    ...word.services
+    ...checkClient(served, expected),
+    ...reported.services.flatMap((each) => checkService(each, served.get(each.service) ?? "none")),
+    ...reported.services
       .filter(({ awaitsTest }) => awaitsTest && expected.mayAwaitTest !== true)
       .map(({ service }) => `${service} still awaits its test`),
-    ...judgeFindings(word, expected),
+    ...checkFindings(reported, expected),
   ];
 }
 
 /** Empty if the traffic is that of an idle Herald, which writes nothing but its Lease. */
-export function judgeTraffic({ writes, connections }: Traffic): string[] {
+export function checkApiTraffic({ writes, connections }: RecentApiTraffic): string[] {
   const wrong: string[] = [];
   if (writes.length > 0) {
     wrong.push(`Herald still writes, ${writes.length} times: ${[...new Set(writes)].join(", ")}`);
@@ -97,26 +97,30 @@ export function judgeTraffic({ writes, connections }: Traffic): string[] {
   return wrong;
 }
 
-function judgeClient(served: ReadonlyMap<string, Served>, { isServed }: Expected): string[] {
+function checkClient(
+  served: ReadonlyMap<string, ServedShare>,
+  { isServed }: ExpectedState,
+): string[] {
   const failing = [...served].filter(([, share]) => share !== "all").map(([service]) => service);
   if (isServed === true && failing.length > 0) return [`The client fails on ${failing.join(", ")}`];
   if (isServed === false && failing.length === 0) return ["The fault doesn't affect the client"];
   return [];
 }
 
-function judgeService(word: ServiceWord, served: Served): string[] {
-  const { service, condition, claims } = word;
-  const silent = Object.keys(claims).filter((source) => claims[source] === null);
+function checkService(reported: ReportedService, served: ServedShare): string[] {
+  const { service, condition, reports } = reported;
+  const silent = Object.keys(reports).filter((source) => reports[source] === null);
   const wrong = silent.map((source) => `${source} doesn't list ${service}`);
-  if (condition === undefined && word.targets.length > 0) wrong.push(`${service} has no condition`);
+  if (condition === undefined && reported.targets.length > 0)
+    wrong.push(`${service} has no condition`);
 
-  const sayWorks = sourcesThatSayWorks(word);
+  const sayWorks = sourcesThatSayWorks(reported);
   if (served !== "all" && sayWorks.length > 0) {
     wrong.push(`The client fails on ${service}, but it works according to ${sayWorks.join(", ")}`);
   }
-  const sayDown = sourcesThatSayDown(word);
+  const sayDown = sourcesThatSayDown(reported);
   // Herald tests only TCP, which must not become its verdict on UDP.
-  const hasUdp = word.targets.some(({ protocol }) => protocol === "UDP");
+  const hasUdp = reported.targets.some(({ protocol }) => protocol === "UDP");
   const isUp = hasUdp ? served !== "none" : served === "all";
   if (isUp && sayDown.length > 0) {
     wrong.push(`${service} serves the client, but is down according to ${sayDown.join(", ")}`);
@@ -124,21 +128,21 @@ function judgeService(word: ServiceWord, served: Served): string[] {
   return wrong;
 }
 
-function sourcesThatSayWorks({ condition, claims, isGreenOnPage }: ServiceWord): string[] {
+function sourcesThatSayWorks({ condition, reports, isGreenOnPage }: ReportedService): string[] {
   // With the reason Announced, the condition says that the Service isn't tested.
-  const isTestFailed = Object.values(claims).some((claim) => claim?.health === "fails");
+  const isTestFailed = Object.values(reports).some((report) => report?.health === "fails");
   const isGood = condition?.status === "True" && (condition.reason === "Reachable" || isTestFailed);
   return [
     ...(isGood ? ["the condition"] : []),
-    ...Object.keys(claims).filter((source) => claims[source]?.health === "works"),
+    ...Object.keys(reports).filter((source) => reports[source]?.health === "works"),
     ...(isGreenOnPage ? ["its color on the page"] : []),
   ];
 }
 
-function sourcesThatSayDown({ condition, claims }: ServiceWord): string[] {
-  const withState = (...states: readonly Claim["state"][]): string[] =>
-    Object.entries(claims)
-      .filter(([, claim]) => claim !== null && states.includes(claim.state))
+function sourcesThatSayDown({ condition, reports }: ReportedService): string[] {
+  const withState = (...states: readonly SourceReport["state"][]): string[] =>
+    Object.entries(reports)
+      .filter(([, report]) => report !== null && states.includes(report.state))
       .map(([source]) => source);
   // The condition is also False if only other clients fail. That needs an expected finding.
   const isFalse = condition?.status === "False" && withState("degraded").length === 0;
@@ -148,7 +152,7 @@ function sourcesThatSayDown({ condition, claims }: ServiceWord): string[] {
   ];
 }
 
-function judgeFindings({ findings }: Word, expected: Expected): string[] {
+function checkFindings({ findings }: ReportedState, expected: ExpectedState): string[] {
   const { findings: required = [], tolerated = [] } = expected;
   const missing = required.filter((pattern) => !findings.some((each) => matches(each, pattern)));
   const others = findings.filter(

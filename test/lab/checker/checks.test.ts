@@ -1,35 +1,39 @@
 import { describe, expect, test } from "vitest";
 import {
-  type Claim,
-  type Expected,
-  judgeTraffic,
-  judgeWord,
-  type Served,
-  type ServiceWord,
-  type Word,
-} from "./judge.ts";
+  type SourceReport,
+  type ExpectedState,
+  checkApiTraffic,
+  checkReportedState,
+  type ServedShare,
+  type ReportedService,
+  type ReportedState,
+} from "./checks.ts";
 
-const WORKS: Claim = { state: "reachable", health: "works" };
-const DOWN: Claim = { state: "unreachable", health: "fails" };
+const WORKS: SourceReport = { state: "reachable", health: "works" };
+const DOWN: SourceReport = { state: "unreachable", health: "fails" };
 const REACHABLE = { status: "True", reason: "Reachable" };
 const ANNOUNCED = { status: "True", reason: "Announced" };
 const REFUSED = { status: "False", reason: "ConnectionRefused" };
 
 /** The word of all sources, if they agree. */
-function says(claim: Claim, condition: ServiceWord["condition"]): ServiceWord {
+function says(report: SourceReport, condition: ReportedService["condition"]): ReportedService {
   return {
     service: "default/web",
     targets: [{ host: "10.0.0.1", port: 80, protocol: "TCP" }],
     condition,
-    claims: { doctor: claim, page: claim },
-    isGreenOnPage: claim.health === "works",
+    reports: { doctor: report, page: report },
+    isGreenOnPage: report.health === "works",
     awaitsTest: false,
   };
 }
 
-function judge(word: ServiceWord, served: Served, expected: Expected = {}): string {
-  const results = new Map([[word.service, served]]);
-  return judgeWord({ services: [word], findings: [] }, results, expected).join("\n");
+function problemsOf(
+  reported: ReportedService,
+  served: ServedShare,
+  expected: ExpectedState = {},
+): string {
+  const results = new Map([[reported.service, served]]);
+  return checkReportedState({ services: [reported], findings: [] }, results, expected).join("\n");
 }
 
 describe("the word about a Service", () => {
@@ -41,7 +45,7 @@ describe("the word about a Service", () => {
     { status: "Unknown", reason: "ConnectionTimeout" },
   );
 
-  test.each<[string, ServiceWord, Served]>([
+  test.each<[string, ReportedService, ServedShare]>([
     ["works", healthy, "all"],
     ["is down", down, "none"],
     ["is degraded", says({ state: "degraded", health: "fails" }, REFUSED), "some"],
@@ -49,14 +53,14 @@ describe("the word about a Service", () => {
     ["is not tested, and fails", untested, "none"],
     ["is uncertain, and works", uncertain, "all"],
     ["is uncertain, and fails", uncertain, "none"],
-  ])("is right if it %s", (_, word, served) => {
-    expect(judge(word, served)).toBe("");
+  ])("is right if it %s", (_, reported, served) => {
+    expect(problemsOf(reported, served)).toBe("");
   });
 
-  test.each<[string, ServiceWord, Served]>([
+  test.each<[string, ReportedService, ServedShare]>([
     ["works according to the condition", { ...down, condition: REACHABLE }, "none"],
     ["works according to the condition", { ...uncertain, condition: ANNOUNCED }, "none"],
-    ["works according to page", { ...down, claims: { doctor: DOWN, page: WORKS } }, "some"],
+    ["works according to page", { ...down, reports: { doctor: DOWN, page: WORKS } }, "some"],
     [
       "is down according to",
       { ...down, targets: [{ host: "10.0.0.1", port: 53, protocol: "UDP" }] },
@@ -64,28 +68,28 @@ describe("the word about a Service", () => {
     ],
     ["works according to its color", { ...untested, isGreenOnPage: true }, "none"],
     ["down according to the condition", { ...healthy, condition: REFUSED }, "all"],
-    ["down according to doctor", { ...healthy, claims: { doctor: DOWN, page: WORKS } }, "all"],
-    ["page doesn't list", { ...healthy, claims: { doctor: WORKS, page: null } }, "all"],
+    ["down according to doctor", { ...healthy, reports: { doctor: DOWN, page: WORKS } }, "all"],
+    ["page doesn't list", { ...healthy, reports: { doctor: WORKS, page: null } }, "all"],
     ["has no condition", { ...healthy, condition: undefined }, "all"],
     ["still awaits its test", { ...untested, awaitsTest: true }, "all"],
-  ])("is wrong: %s", (sentence, word, served) => {
-    expect(judge(word, served)).toContain(sentence);
+  ])("is wrong: %s", (sentence, reported, served) => {
+    expect(problemsOf(reported, served)).toContain(sentence);
   });
 
   test("doesn't count if the client sees something other than the test expects", () => {
-    expect(judge(down, "none", { isServed: true })).toMatch(/client fails on default\/web/);
-    expect(judge(healthy, "all", { isServed: false })).toMatch(/doesn't affect the client/);
+    expect(problemsOf(down, "none", { isServed: true })).toMatch(/client fails on default\/web/);
+    expect(problemsOf(healthy, "all", { isServed: false })).toMatch(/doesn't affect the client/);
   });
 });
 
 describe("a warning NodeDown about node1", () => {
   const subject = { kind: "Node", name: "node1" };
-  const word: Word = {
+  const reported: ReportedState = {
     services: [],
     findings: [{ severity: "warning", reason: "NodeDown", subject, message: "", nextStep: "" }],
   };
 
-  test.each<[Expected, number]>([
+  test.each<[ExpectedState, number]>([
     [{ findings: ["warning NodeDown node1"] }, 0],
     [{ findings: ["NodeDown"] }, 0],
     [{ tolerated: ["warning NodeDown", "NoSpeaker"] }, 0],
@@ -93,12 +97,12 @@ describe("a warning NodeDown about node1", () => {
     [{ tolerated: ["error NodeDown", "NodeDown node2"] }, 1],
     [{ findings: ["NodeDown", "NoSpeaker"] }, 1],
   ])("against %j has %i faults", (expected, count) => {
-    expect(judgeWord(word, new Map(), expected)).toHaveLength(count);
+    expect(checkReportedState(reported, new Map(), expected)).toHaveLength(count);
   });
 });
 
 test("a settled Herald neither writes nor reconnects", () => {
-  expect(judgeTraffic({ writes: [], connections: 1 })).toEqual([]);
-  expect(judgeTraffic({ writes: ["patch services"], connections: 0 })).toHaveLength(1);
-  expect(judgeTraffic({ writes: [], connections: 2 })).toHaveLength(1);
+  expect(checkApiTraffic({ writes: [], connections: 1 })).toEqual([]);
+  expect(checkApiTraffic({ writes: ["patch services"], connections: 0 })).toHaveLength(1);
+  expect(checkApiTraffic({ writes: [], connections: 2 })).toHaveLength(1);
 });

@@ -30,7 +30,7 @@ export const BUDGET = { timeoutMs: 120_000 } as const;
  * Ends all failures, and applies a pool, an advertisement, and the Services. Waits until each has
  * one node that answers.
  */
-export async function setScene(lab: Lab): Promise<Leaders> {
+export async function setUpFixture(lab: Lab): Promise<Leaders> {
   for (const node of lab.nodes) await lab.restore(node);
   await lab.apply(
     `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n` +
@@ -138,7 +138,7 @@ export interface Move {
  * In a handover, the old leader answers until it receives the claim of its successor. A lost claim
  * is repaired after the next probe, which takes less than this time.
  */
-const CONTEST_LIMIT_MS = 1000;
+const MAX_OVERLAP_MS = 1000;
 
 /**
  * The address moved from one node to another, once. Another node may have claimed it for a moment,
@@ -150,18 +150,18 @@ export async function expectOneMove(
   seen: AnswersSeen,
   { what, from, to, longestGapMs = 4000 }: Move,
 ): Promise<void> {
-  const contest = longestOverlapMs(seen.macChanges, CONTEST_LIMIT_MS);
+  const overlapMs = longestOverlapMs(seen.macChanges, MAX_OVERLAP_MS);
   console.log(
     `${what}: ${from} -> ${to}, without an answer for ${seen.longestGapMs.toFixed(0)} ms, ` +
-      `two answers for ${contest.toFixed(0)} ms (asked every 100 ms)`,
+      `two answers for ${overlapMs.toFixed(0)} ms (asked every 100 ms)`,
   );
   const who = await answerersOf(lab, seen);
   assert.deepEqual(
-    leaderSequenceOf(seen.macChanges, CONTEST_LIMIT_MS),
+    leaderSequenceOf(seen.macChanges, MAX_OVERLAP_MS),
     [await lab.nodeMac(from), await lab.nodeMac(to)],
     `${from} -> ${to}, but who answered: ${who}`,
   );
-  assert.ok(contest <= CONTEST_LIMIT_MS, `two answered for ${contest} ms: ${who}`);
+  assert.ok(overlapMs <= MAX_OVERLAP_MS, `two answered for ${overlapMs} ms: ${who}`);
   assert.ok(seen.longestGapMs < longestGapMs, `${seen.longestGapMs} ms without an answer: ${who}`);
 }
 

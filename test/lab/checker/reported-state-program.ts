@@ -1,9 +1,9 @@
 /**
- * Prints a `Word` for each line of its input. It runs the plugin's commands in one process, which
- * needs a tenth of the CPU time of a process for each. If the line is `true`, it first runs
- * `kubectl herald test`.
+ * Prints a `ReportedState` for each line of its input. It runs the plugin's commands in one
+ * process, which needs a tenth of the CPU time of a process for each. If the line is `true`, it
+ * first runs `kubectl herald test`.
  *
- * Usage: `node word-program.ts KUBECONFIG`
+ * Usage: `node reported-state-program.ts KUBECONFIG`
  */
 import { createInterface } from "node:readline";
 import { runCommand } from "../../../cli/application.ts";
@@ -18,12 +18,12 @@ import type { KubeClient } from "../../../lib/kube/client.ts";
 import { keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { createKubeClient, loadKubeConfig } from "../../../lib/kube/transport/http-client.ts";
 import { systemClock as clock } from "../../../lib/runtime/clock.ts";
-import type { Claim, ServiceWord, Target, Word } from "./judge.ts";
+import type { SourceReport, ReportedService, ProbeTarget, ReportedState } from "./checks.ts";
 
 /** The fields of the commands' JSON output that the checker reads. */
 interface Output {
   readonly services: readonly ServiceReport[];
-  readonly findings: Word["findings"];
+  readonly findings: ReportedState["findings"];
 }
 
 const kubeConfig = loadKubeConfig({ file: process.argv[2] });
@@ -32,11 +32,11 @@ const client = createKubeClient({ kubeConfig, userAgent: "lab-checker", clock })
 console.log("{}");
 for await (const line of createInterface({ input: process.stdin })) {
   if (line === "true") await run("test", client);
-  console.log(JSON.stringify(await readWord()));
+  console.log(JSON.stringify(await readReportedState()));
 }
 process.exit(0);
 
-async function readWord(): Promise<Word> {
+async function readReportedState(): Promise<ReportedState> {
   const reader = readingOnce();
   const doctor = await run<Output>("doctor", reader);
   const status = await run<Output>("status", reader);
@@ -49,7 +49,7 @@ async function readWord(): Promise<Word> {
 
   const services = view.snapshot.services
     .filter(({ spec }) => spec.type === "LoadBalancer")
-    .map((object): ServiceWord => {
+    .map((object): ReportedService => {
       const service = keyOf(object);
       const reportIn = (all: readonly ServiceReport[]): ServiceReport | undefined =>
         all.find((each) => each.service === service);
@@ -58,11 +58,11 @@ async function readWord(): Promise<Word> {
         service,
         targets: targetsOf(object),
         condition: object.status?.conditions?.find(({ type }) => type === ANNOUNCED),
-        claims: {
-          doctor: claimOf(reportIn(doctor.services)),
-          status: claimOf(reportIn(status.services)),
-          services: claimOf(reportIn(listed)),
-          page: claimOf(onPage),
+        reports: {
+          doctor: summaryOf(reportIn(doctor.services)),
+          status: summaryOf(reportIn(status.services)),
+          services: summaryOf(reportIn(listed)),
+          page: summaryOf(onPage),
         },
         isGreenOnPage: onPage !== undefined && toneOfService(onPage) === "good",
         awaitsTest: reportIn(status.services)?.awaitsTest === true,
@@ -71,13 +71,14 @@ async function readWord(): Promise<Word> {
   return { services, findings: doctor.findings };
 }
 
-function claimOf(report: Claim | undefined): Claim | null {
+function summaryOf(report: SourceReport | undefined): SourceReport | null {
   return report === undefined ? null : { state: report.state, health: report.health };
 }
 
-function targetsOf({ spec, status }: Service): Target[] {
-  const ports = (spec.ports ?? []).flatMap(({ port, protocol = "TCP" }): Omit<Target, "host">[] =>
-    protocol === "TCP" || protocol === "UDP" ? [{ port, protocol }] : [],
+function targetsOf({ spec, status }: Service): ProbeTarget[] {
+  const ports = (spec.ports ?? []).flatMap(
+    ({ port, protocol = "TCP" }): Omit<ProbeTarget, "host">[] =>
+      protocol === "TCP" || protocol === "UDP" ? [{ port, protocol }] : [],
   );
   const hosts = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
   return hosts.flatMap((host) => ports.map((port) => ({ host, ...port })));
