@@ -3,7 +3,7 @@
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import type { Pod } from "../../lib/kube/objects.ts";
-import { isReady, podsOf } from "../../lib/status/herald-pods.ts";
+import { isReady, heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { fieldsOf, numberOf } from "../../lib/status/parse-statuses.ts";
 
 /** Most pods whose logs are read. In a large cluster, the speakers log nearly the same. */
@@ -58,11 +58,11 @@ export async function heraldLogs(snapshot: Snapshot, kubectl: Kubectl): Promise<
 
 /** Each log's path in the archive, and the arguments with which kubectl prints it. */
 function wantedLogs({ pods, namespace }: Snapshot): { path: string; args: string[] }[] {
-  const speakers = podsOf(pods, "speaker").toSorted(
+  const speakers = heraldPodsOf(pods, "speaker").toSorted(
     (a, b) => Number(isReady(a)) - Number(isReady(b)),
   );
   const chosen = [
-    ...podsOf(pods, "controller").map((pod) => ({ pod, container: "controller" })),
+    ...heraldPodsOf(pods, "controller").map((pod) => ({ pod, container: "controller" })),
     ...speakers.map((pod) => ({ pod, container: "speaker" })),
   ].slice(0, MAX_PODS);
   return chosen.flatMap(({ pod, container }) => {

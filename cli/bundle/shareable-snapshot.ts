@@ -16,7 +16,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { stripMetadata } from "../../lib/kube/strip.ts";
 import { isSliceOfAny } from "../../lib/placement/object-info.ts";
-import { podsOf } from "../../lib/status/herald-pods.ts";
+import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 
 const REMOVED = "(removed)";
@@ -51,7 +51,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
     bgpSessions: clean(snapshot.bgpSessions),
     speakerStatuses: clean(snapshot.speakerStatuses),
     configurationStates: clean(snapshot.configurationStates),
-    pods: podsOf(snapshot.pods).map(podOf),
+    pods: heraldPodsOf(snapshot.pods).map(podOf),
     namespaces: clean(snapshot.namespaces),
   };
 }

@@ -53,7 +53,7 @@ export class LiveSnapshot {
         }),
       ]),
     );
-    this.#freshness = new ApiFreshness({ ...common, followed: this.#required(), onChange });
+    this.#freshness = new ApiFreshness({ ...common, informers: this.#required(), onChange });
   }
 
   /** Resolves when all objects are known. */

@@ -23,7 +23,7 @@ import {
   validatingWebhookConfigurations,
 } from "../../lib/kube/objects.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import { podsOf } from "../../lib/status/herald-pods.ts";
+import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
 
 /**
  * How long a result is reused (milliseconds). A busy cluster changes many times per second, and a
@@ -129,7 +129,7 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
 }
 
 function marksPods({ pods }: Snapshot): boolean {
-  return podsOf(pods, "controller")
+  return heraldPodsOf(pods, "controller")
     .flatMap(({ spec }) => spec?.containers ?? [])
     .some(({ args = [] }) => args.some((arg) => /^--mark-down-node-pods(=true)?$/.test(arg)));
 }

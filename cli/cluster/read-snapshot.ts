@@ -19,7 +19,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { DEFAULT_NAMESPACE } from "../../lib/kube/own-namespace.ts";
 import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
-import { podsOf } from "../../lib/status/herald-pods.ts";
+import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { CliError } from "../context.ts";
 
 /** The name of the ConfigurationState that a running controller writes into its namespace. */
@@ -54,7 +54,7 @@ export async function readSnapshot(options: SnapshotOptions): Promise<Snapshot> 
 }
 
 function hasHerald(all: readonly Pod[]): boolean {
-  return podsOf(all, "speaker").length + podsOf(all, "controller").length > 0;
+  return heraldPodsOf(all, "speaker").length + heraldPodsOf(all, "controller").length > 0;
 }
 
 async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {

@@ -4,7 +4,7 @@ import { listOf } from "../../lib/diagnosis/wording.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import type { Pod } from "../../lib/kube/objects.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { podsOf } from "../../lib/status/herald-pods.ts";
+import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { adviceFor } from "../cluster/read-snapshot.ts";
 import { type CliContext, CliError } from "../context.ts";
@@ -15,8 +15,8 @@ import { note, print } from "../output/print.ts";
 export const versionCommand = buildCommand<ClusterFlags, [], CliContext>({
   async func(flags) {
     const pods = await readPods(this, flags);
-    const controller = imagesOf(podsOf(pods, "controller"));
-    const speaker = imagesOf(podsOf(pods, "speaker"));
+    const controller = imagesOf(heraldPodsOf(pods, "controller"));
+    const speaker = imagesOf(heraldPodsOf(pods, "speaker"));
     print(this, flags.output, {
       data: { plugin: heraldVersion, controller, speaker },
       blocks: [

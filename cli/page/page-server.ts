@@ -7,8 +7,13 @@
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import { type HttpResponse, HttpService, text } from "../../lib/server/connections.ts";
-import { type HttpServer, listen, type Route, routerOf } from "../../lib/server/http-server.ts";
+import { type HttpResponse, HttpService, textResponse } from "../../lib/server/connections.ts";
+import {
+  type HttpServer,
+  listen,
+  type RouteHandler,
+  routerOf,
+} from "../../lib/server/http-server.ts";
 import type { PageFiles } from "../context.ts";
 import type { Playground } from "./model/playground.ts";
 
@@ -72,8 +77,8 @@ const HEADERS = {
 export async function startPageServer(options: PageServerOptions): Promise<PageServer> {
   const { files, source, port, playground } = options;
   const key = randomBytes(24).toString("base64url");
-  const guarded = (route: Route): Route => onlyLocal(withKey(key, route));
-  const service: Route = (request) =>
+  const guarded = (route: RouteHandler): RouteHandler => onlyLocal(withKey(key, route));
+  const service: RouteHandler = (request) =>
     ok("application/json", source.service(parameterOf(request, "name")));
   const routes = new Map([
     ["/", onlyLocal(() => ok("text/html", PAGE))],
@@ -82,15 +87,15 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
     ["/report", guarded(reportRoute(options))],
     ["/service", guarded(service)],
   ]);
-  const actions = new Map<string, Route>();
+  const actions = new Map<string, RouteHandler>();
   if (playground !== undefined) {
-    const state: Route = () => ok("application/json", JSON.stringify(playground.state()));
+    const state: RouteHandler = () => ok("application/json", JSON.stringify(playground.state()));
     routes.set("/playground", guarded(state));
     for (const [path, method] of [
       ["/unplug", "unplug"],
       ["/plug-in", "plugIn"],
     ] as const) {
-      const act: Route = async (request) => {
+      const act: RouteHandler = async (request) => {
         await playground[method](parameterOf(request, "node"));
         return state(request);
       };
@@ -110,7 +115,7 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
  * A long poll: a page that already has the current report gets its answer when there is a new
  * report, or after LONG_POLL_MS.
  */
-function reportRoute({ source, clock }: PageServerOptions): Route {
+function reportRoute({ source, clock }: PageServerOptions): RouteHandler {
   const currentEtag = (): string => `"${source.version()}"`;
   let latest = { etag: "", body: "" };
   return async ({ headers }) => {
@@ -123,7 +128,7 @@ function reportRoute({ source, clock }: PageServerOptions): Route {
       timer.cancel();
     }
     const etag = currentEtag();
-    if (known === etag) return { ...text(304, ""), headers: HEADERS };
+    if (known === etag) return { ...textResponse(304, ""), headers: HEADERS };
     if (latest.etag !== etag) latest = { etag, body: source.report() };
     return { ...ok("application/json", latest.body), headers: { ...HEADERS, etag } };
   };
@@ -138,18 +143,18 @@ function ok(type: string, body: string): HttpResponse {
 }
 
 /** Prevents DNS rebinding, in which another site points its own name at this machine. */
-function onlyLocal(route: Route): Route {
+function onlyLocal(route: RouteHandler): RouteHandler {
   return (request) =>
     LOCAL_HOST_HEADER.test(request.headers.host ?? "")
       ? route(request)
-      : text(403, `This page is only served as ${HOST} or localhost.\n`);
+      : textResponse(403, `This page is only served as ${HOST} or localhost.\n`);
 }
 
-function withKey(key: string, route: Route): Route {
+function withKey(key: string, route: RouteHandler): RouteHandler {
   return (request) =>
     isEqual(request.headers.authorization ?? "", `Bearer ${key}`)
       ? route(request)
-      : text(401, "Open the full address from your terminal, with the part after the #.\n");
+      : textResponse(401, "Open the full address from your terminal, with the part after the #.\n");
 }
 
 function isEqual(given: string, expected: string): boolean {

@@ -5,10 +5,10 @@
  * A Service that can't use the opening takes nothing, and a round sends no request. Others wait at
  * most for the running round and the next one, so a tenant can't block them.
  */
-import type { Turns } from "../../lib/runtime/turns.ts";
+import type { TimeSlicer } from "../../lib/runtime/time-slicer.ts";
 
 export interface WaitingServicesOptions {
-  readonly turns: Turns;
+  readonly timeSlicer: TimeSlicer;
   /** Returns the keys in serving order. */
   readonly sort: (keys: readonly string[]) => readonly string[];
   /** Gives the Service what it can have now. */
@@ -45,12 +45,12 @@ export class WaitingServices {
   }
 
   async #runAfter(former: Promise<void> | undefined): Promise<void> {
-    const { turns, sort, serve } = this.#options;
+    const { timeSlicer, sort, serve } = this.#options;
     await former;
     this.#nextPass = "none";
     for (const key of sort([...this.keys])) {
-      while (turns.pause !== undefined) await turns.pause;
-      if (this.keys.has(key)) turns.run(() => serve(key));
+      while (timeSlicer.pause !== undefined) await timeSlicer.pause;
+      if (this.keys.has(key)) timeSlicer.run(() => serve(key));
     }
   }
 }

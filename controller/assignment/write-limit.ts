@@ -4,7 +4,7 @@
  * period has one write, and the periods grow.
  */
 import { backoffMs } from "../../lib/kube/backoff.ts";
-import { LONGEST_CONTEST_PAUSE_MS } from "../../lib/status/contested-services.ts";
+import { MAX_REWRITE_INTERVAL_MS } from "../../lib/status/contested-services.ts";
 
 export const MAX_WRITES = 10;
 const PERIOD_MS = 10_000;
@@ -25,7 +25,7 @@ export function afterWrite(period: WritePeriod | undefined, now: number): WriteP
   const contestedSince = period?.hasWaited === true ? period.contestedSince : undefined;
   if (contestedSince === undefined) return { count: 1, until: now + PERIOD_MS };
   const pauseMs = backoffMs({ lastedMs: now - contestedSince, shortestMs: PERIOD_MS });
-  const until = now + Math.min(pauseMs, LONGEST_CONTEST_PAUSE_MS);
+  const until = now + Math.min(pauseMs, MAX_REWRITE_INTERVAL_MS);
   return { count: MAX_WRITES, until, contestedSince };
 }
 

@@ -9,7 +9,7 @@
  * and the check starts over.
  */
 import { compareText } from "../../lib/compare-text.ts";
-import { Corrections } from "../../lib/kube/backoff.ts";
+import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
 import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { configurationStates, type CustomResource, leases } from "../../lib/kube/objects.ts";
@@ -59,7 +59,7 @@ export class KubeletLeaseCheck {
   readonly #options: KubeletLeaseCheckOptions;
   readonly #reads: WorkQueue;
   readonly #writes: WorkQueue;
-  readonly #corrections: Corrections;
+  readonly #corrections: CorrectionBackoff;
   /** By `keyOfReport`. */
   #observations = new Map<string, Observation>();
   /**
@@ -73,7 +73,7 @@ export class KubeletLeaseCheck {
     this.#reads = new WorkQueue({ ...options, name: "nodeLeases" });
     this.#reads.run((node) => this.#read(node), { concurrency: CONCURRENCY });
     this.#writes = new WorkQueue({ ...options, name: "refutedReports" });
-    this.#corrections = new Corrections(options.clock, WRITE_MS);
+    this.#corrections = new CorrectionBackoff(options.clock, WRITE_MS);
     this.#writes.run(() => this.#publish());
   }
 

@@ -12,7 +12,7 @@ import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-
 import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
 import { exit, printOut } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { isReady, podsOf } from "../../lib/status/herald-pods.ts";
+import { isReady, heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { conditionOf } from "../reconcile/conditions.ts";
 
 /** New Services get this time for their first test (milliseconds). */
@@ -43,7 +43,7 @@ try {
 async function countFailures(): Promise<number> {
   const { items } = await client.list(pods, { namespace: ownNamespace(undefined) });
   const missing = (["controller", "speaker"] as const).filter(
-    (component) => !podsOf(items, component).some(isReady),
+    (component) => !heraldPodsOf(items, component).some(isReady),
   );
   for (const component of missing) {
     printOut(

@@ -8,7 +8,7 @@
  */
 import { VALID } from "../../lib/config/check-each.ts";
 import { messageOf } from "../../lib/error-message.ts";
-import { Corrections } from "../../lib/kube/backoff.ts";
+import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
 import { isConflict, isUnanswered, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { Informer } from "../../lib/kube/informer.ts";
@@ -54,7 +54,7 @@ interface Target {
 export class Layer2Addresses {
   readonly #options: Layer2AddressesOptions;
   readonly #queue: WorkQueue;
-  readonly #corrections: Corrections;
+  readonly #corrections: CorrectionBackoff;
   readonly #pool: Target;
   /** The pool comes first, so that someone else's pool is never announced. */
   readonly #targets: readonly Target[];
@@ -66,7 +66,7 @@ export class Layer2Addresses {
     const { clock, random, log, addresses } = options;
     this.#options = options;
     this.#queue = new WorkQueue({ name: KEY, clock, random, log, baseBackoffMs: 1_000 });
-    this.#corrections = new Corrections(clock, 0);
+    this.#corrections = new CorrectionBackoff(clock, 0);
     this.#pool = this.#target(ipAddressPools, { addresses });
     this.#targets = [this.#pool, this.#target(l2Advertisements, { ipAddressPools: [NAME] })];
   }

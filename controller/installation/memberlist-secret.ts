@@ -4,7 +4,7 @@
  */
 
 import { messageOf } from "../../lib/error-message.ts";
-import { Retries } from "../../lib/kube/backoff.ts";
+import { RetryBackoff } from "../../lib/kube/backoff.ts";
 import { isNotFound, isUnanswered, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
@@ -40,7 +40,7 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
   let logged: string | undefined;
   let data: Secret["data"];
   let foundAt: number | undefined;
-  const retries = new Retries(clock, RETRY_MS);
+  const retries = new RetryBackoff(clock, RETRY_MS);
   for (;;) {
     let pauseMs: number;
     try {

@@ -6,11 +6,11 @@ import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import {
-  type Contest,
-  CONTESTED_MS,
+  type OverwriteReason,
+  CONTESTED_ENTRY_TTL_MS,
   type ContestedService,
   CONTROLLER_STATE,
-  MAX_CONTESTED,
+  MAX_CONTESTED_SERVICES,
 } from "../../lib/status/contested-services.ts";
 
 const KEY = "contested";
@@ -38,12 +38,12 @@ export class ContestedServicesWriter {
   }
 
   /** Another program has overwritten the status of this Service ("namespace/name") again. */
-  report(service: string, reason: Contest): void {
+  report(service: string, reason: OverwriteReason): void {
     const others = this.#contested.filter(
       (each) => each.service !== service && this.#isRecent(each),
     );
     const entry = { service, reason, at: rfc3339Seconds(this.#options.clock.wallMs()) };
-    this.#contested = [...others, entry].slice(-MAX_CONTESTED);
+    this.#contested = [...others, entry].slice(-MAX_CONTESTED_SERVICES);
     this.#queue.addAfter(KEY, GATHER_MS);
   }
 
@@ -58,7 +58,7 @@ export class ContestedServicesWriter {
   }
 
   #isRecent({ at }: ContestedService): boolean {
-    return this.#options.clock.wallMs() - Date.parse(at) <= CONTESTED_MS;
+    return this.#options.clock.wallMs() - Date.parse(at) <= CONTESTED_ENTRY_TTL_MS;
   }
 
   /** @throws KubeError */

@@ -7,7 +7,12 @@ import type { Socket } from "node:net";
 import { messageOf } from "../../lib/error-message.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
-import { Connections, type HttpResponse, HttpService, text } from "../../lib/server/connections.ts";
+import {
+  Connections,
+  type HttpResponse,
+  HttpService,
+  textResponse,
+} from "../../lib/server/connections.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { WEBHOOK_LIMITS } from "./port-limits.ts";
 
@@ -128,10 +133,10 @@ class Responder {
       const result = await route(parse(await readBody(request, reserve), reserve));
       return { code: 200, type: "application/json", body: JSON.stringify(result) };
     } catch (error) {
-      if (error instanceof HttpRefusal) return text(error.code, `${error.message}\n`);
+      if (error instanceof HttpRefusal) return textResponse(error.code, `${error.message}\n`);
       // A client can go away in the middle of its body.
       if (!socket.destroyed) this.#report(path, error);
-      return text(500, `${messageOf(error)}\n`);
+      return textResponse(500, `${messageOf(error)}\n`);
     } finally {
       // The response can be as large as the request, and its client may not read it.
       void done.then(() => (this.#bytes -= reserved));

@@ -11,7 +11,7 @@ import { collectGarbageEarly } from "../../lib/runtime/garbage-collector.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { exit, onFatal } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { SLICE_BYTES } from "../../lib/server/connections.ts";
+import { CHUNK_BYTES } from "../../lib/server/connections.ts";
 import { createJsonServer, type JsonServer } from "./json-server.ts";
 import { webhookRoutes } from "./routes.ts";
 import type { FromWebhookProcess, ToWebhookProcess, WebhookSettings } from "./webhook-port.ts";
@@ -23,7 +23,7 @@ let server: JsonServer | undefined;
 let connections = 0;
 
 // Limits how far each connection reads ahead, as `listen` does. A passed socket takes no options.
-setDefaultHighWaterMark(false, SLICE_BYTES);
+setDefaultHighWaterMark(false, CHUNK_BYTES);
 // The controller is gone.
 process.on("disconnect", () => exit(0));
 process.on("message", (message: ToWebhookProcess, socket) => {

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import type { Socket } from "node:net";
-import { Corrections } from "../../lib/kube/backoff.ts";
+import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger, LogLevel } from "../../lib/runtime/log.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
@@ -72,7 +72,7 @@ export class WebhookPort {
   /** Connections that the process doesn't have yet, the oldest first. `listen` limits them. */
   readonly #waiting = new Set<Socket>();
   readonly #hasStarted = Promise.withResolvers<void>();
-  readonly #restarts: Corrections;
+  readonly #restarts: CorrectionBackoff;
   #server: HttpServer | undefined;
   #settings: WebhookSettings;
   #state: State = { kind: "stopped" };
@@ -83,7 +83,7 @@ export class WebhookPort {
 
   private constructor(options: WebhookPortOptions) {
     this.#options = options;
-    this.#restarts = new Corrections(options.clock, RESTART_MS);
+    this.#restarts = new CorrectionBackoff(options.clock, RESTART_MS);
     this.#settings = options.settings;
   }
 

@@ -2,7 +2,7 @@
  * The controller's part of the admission webhooks: their port, their certificate, and its
  * registration with the API server. The active and the standby replica both serve them.
  */
-import { Corrections, Retries } from "../../lib/kube/backoff.ts";
+import { CorrectionBackoff, RetryBackoff } from "../../lib/kube/backoff.ts";
 import { isConflict, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import {
@@ -103,8 +103,8 @@ export class Webhooks {
     for (const informer of informers) informer.start();
     signal.addEventListener("abort", () => this.#unchanged.abort());
     let problem: string | undefined;
-    const corrections = new Corrections(clock, MIN_PAUSE_MS);
-    const retries = new Retries(clock, MIN_PAUSE_MS);
+    const corrections = new CorrectionBackoff(clock, MIN_PAUSE_MS);
+    const retries = new RetryBackoff(clock, MIN_PAUSE_MS);
     while (!signal.aborted) {
       const hasChanged = this.#unchanged.signal.aborted;
       const isDue = problem !== undefined || hasChanged || !this.#hasCertificate;

@@ -75,7 +75,7 @@ export function readServiceAnnotations(
 }
 
 /** The pool that the address of the Service was taken from. */
-export function formerPool({
+export function allocatedFromPoolOf({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {
   return annotations[IP_ALLOCATED_FROM_POOL] ?? annotations[LEGACY_IP_ALLOCATED_FROM_POOL];
@@ -92,17 +92,19 @@ function read(annotations: Readonly<Record<string, string>>, suffix: string): st
  * The key of the first annotation that has one of Herald's prefixes, but that Herald doesn't
  * know.
  */
-export function unknownKey(annotations: Readonly<Record<string, string>>): string | undefined {
+export function unknownAnnotationKey(
+  annotations: Readonly<Record<string, string>>,
+): string | undefined {
   return Object.keys(annotations).find(
     (key) => /^metallb\.(io|universe\.tf)\//.test(key) && !ANNOTATIONS_READ.includes(key),
   );
 }
 
 /** A warning about a misspelled annotation, with a suggestion. Undefined if there is none. */
-export function unknownAnnotation({
+export function unknownAnnotationWarning({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {
-  const key = unknownKey(annotations);
+  const key = unknownAnnotationKey(annotations);
   if (key === undefined) return undefined;
   const written = bigrams(key);
   const similarity = (known: string): number =>

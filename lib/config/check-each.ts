@@ -26,9 +26,13 @@ export interface CheckOptions<T> {
    */
   readonly fallback?: (name: string, value: T | undefined, others: readonly T[]) => T | undefined;
   /** The part of an object that can conflict with others. By default, all of it. */
-  readonly claims?: (value: T) => unknown;
+  readonly conflictKey?: (value: T) => unknown;
   /** Checks an object for conflicts with those accepted before it. Returns its usable part. */
-  readonly fit?: (value: T, errors: FieldErrors, others: readonly T[]) => T | undefined;
+  readonly resolveConflicts?: (
+    value: T,
+    errors: FieldErrors,
+    others: readonly T[],
+  ) => T | undefined;
 }
 
 export interface CheckResult<T> {
@@ -37,7 +41,7 @@ export interface CheckResult<T> {
   readonly errors: readonly FieldError[];
 }
 
-interface Candidate<T> {
+interface ParsedResource<T> {
   readonly name: string;
   readonly errors: FieldErrors;
   /** The version that is in use. */
@@ -45,7 +49,7 @@ interface Candidate<T> {
   /** The new version, or `before` if the new one is invalid. */
   readonly value: T | undefined;
   /** A sort key. The lower one wins a conflict. */
-  readonly rank: string;
+  readonly precedence: string;
 }
 
 /** The condition of pools that says whether Herald uses them as they are. */
@@ -55,7 +59,7 @@ export const VALID = "Valid";
  * Ranks an object by its condition Valid, which survives a restart: 0 if this version of the object
  * was accepted, 1 if an earlier version was, and otherwise 2.
  */
-function statusRank({ metadata: { generation }, status }: CustomResource): number {
+function statusPrecedence({ metadata: { generation }, status }: CustomResource): number {
   const { conditions } = (status ?? {}) as { readonly conditions?: readonly Condition[] | null };
   const valid = conditions?.find(
     (condition) => condition.type === VALID && condition.status === "True",
@@ -64,37 +68,42 @@ function statusRank({ metadata: { generation }, status }: CustomResource): numbe
   return valid.observedGeneration === generation ? 0 : 1;
 }
 
-function readCandidate<T>(object: CustomResource, options: CheckOptions<T>): Candidate<T> {
-  const { kind, previous, read, claims = (value) => value } = options;
+function parseResource<T>(object: CustomResource, options: CheckOptions<T>): ParsedResource<T> {
+  const { kind, previous, read, conflictKey = (value) => value } = options;
   const { name, creationTimestamp = "" } = object.metadata;
   const errors = new FieldErrors({ kind, name });
   const before = previous?.get(name);
   const parsed = read({ name, spec: object.spec }, errors);
   const value = errors.list.length === 0 ? parsed : before;
   const isUnchanged =
-    value !== undefined && before !== undefined && isSameConfig(claims(value), claims(before));
-  const rank = [isUnchanged ? 0 : 1, statusRank(object), creationTimestamp, name].join(" ");
-  return { name, errors, before, value, rank };
+    value !== undefined &&
+    before !== undefined &&
+    isSameConfig(conflictKey(value), conflictKey(before));
+  const precedence = [isUnchanged ? 0 : 1, statusPrecedence(object), creationTimestamp, name].join(
+    " ",
+  );
+  return { name, errors, before, value, precedence };
 }
 
 /** Validates resources of one kind. In a conflict, the one that changed or is newer loses. */
 export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
-  const { kind, objects, fallback, fit = (value) => value } = options;
-  const candidates = objects.map((object) => readCandidate(object, options));
-  const byRank = candidates.toSorted((a, b) => compareText(a.rank, b.rank));
+  const { kind, objects, fallback, resolveConflicts = (value) => value } = options;
+  const resources = objects.map((object) => parseResource(object, options));
+  const byPrecedence = resources.toSorted((a, b) => compareText(a.precedence, b.precedence));
   const valid = new Map<string, T>();
-  for (const { name, errors, before, value } of byRank) {
+  for (const { name, errors, before, value } of byPrecedence) {
     if (valid.has(name)) {
       errors.add("metadata.name", `duplicate definition of ${kind} ${JSON.stringify(name)}`);
     }
     const others = [...valid.values()];
     let used: T | undefined;
-    if (value !== undefined) used = fit(value, errors, others);
-    if (before !== undefined) used ??= fit(before, new FieldErrors({ kind, name }), others);
+    if (value !== undefined) used = resolveConflicts(value, errors, others);
+    if (before !== undefined)
+      used ??= resolveConflicts(before, new FieldErrors({ kind, name }), others);
     used ??= fallback?.(name, value, others);
     if (used !== undefined) valid.set(name, used);
   }
-  const byName = candidates.toSorted((a, b) => compareText(a.name, b.name));
+  const byName = resources.toSorted((a, b) => compareText(a.name, b.name));
   return {
     valid: new Map([...valid].toSorted(([a], [b]) => compareText(a, b))),
     errors: byName.flatMap(({ errors }) => errors.list),

@@ -34,7 +34,7 @@ export function selectorMatches(selector: LabelSelector, labels: Labels | undefi
   return (
     Object.entries(selector.matchLabels).every(([key, wanted]) => value(key) === wanted) &&
     selector.matchExpressions.every((requirement) =>
-      requirementHolds(requirement, value(requirement.key)),
+      requirementMatches(requirement, value(requirement.key)),
     )
   );
 }
@@ -47,7 +47,7 @@ export function matchesAny(
   return selectors.length === 0 || selectors.some((selector) => selectorMatches(selector, labels));
 }
 
-function requirementHolds(requirement: LabelRequirement, value: string | undefined): boolean {
+function requirementMatches(requirement: LabelRequirement, value: string | undefined): boolean {
   switch (requirement.operator) {
     case "In":
       return value !== undefined && requirement.values.includes(value);

@@ -34,8 +34,8 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Pars
       avoidBuggyIps: false,
       hasError: true,
     }),
-    claims: ({ ranges }) => ranges,
-    fit: (pool, errors) => withoutOverlaps(pool, errors, defined),
+    conflictKey: ({ ranges }) => ranges,
+    resolveConflicts: (pool, errors) => withoutOverlaps(pool, errors, defined),
   });
   const selectable = resources.pools.map(({ metadata }) => metadata);
   const l2Advertisements = checkEach({
@@ -45,7 +45,7 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Pars
       previous?.l2Advertisements.map((advertisement) => [advertisement.name, advertisement]),
     ),
     read: (object, errors) => readL2Advertisement(object, errors, selectable),
-    fit: (advertisement) =>
+    resolveConflicts: (advertisement) =>
       withDeletedPools(advertisement, previous?.l2Advertisements, resources.pools),
   });
   return {

@@ -38,7 +38,7 @@ function setUp(): Setup {
   ];
   const freshness = new ApiFreshness({
     ...shared,
-    followed: informers,
+    informers,
     onChange: (fresh) => changes.push(`${clock.now()} ${fresh}`),
   });
   for (const informer of informers) informer.start();
@@ -131,7 +131,7 @@ test("warns once about each cause of an outage", async () => {
     client: {
       probe: () => Promise.reject(new KubeError({ code: 0, reason: "Unreachable", message })),
     },
-    followed: [],
+    informers: [],
     clock,
     random: seededRandom(1),
     log: { ...silentLogger, warn: (_, fields) => void reasons.push(String(fields?.["reason"])) },

@@ -12,9 +12,9 @@ import { isUnanswered, KubeError } from "./client.ts";
 const EARLY = { share: 1 / 4, longestMs: 45_000 } as const;
 const LATE = { share: 1 / 60, longestMs: 900_000 } as const;
 /** A correction that stands for this long has ended the dispute (milliseconds). */
-const STANDS_MS = 60_000;
+const SETTLED_MS = 60_000;
 /** Most disputes that are remembered. */
-const MAX_DISPUTES = 20_000;
+const MAX_KEYS = 20_000;
 
 /** The pause before the next attempt, after a fault has lasted for `lastedMs` (milliseconds). */
 export function backoffMs(options: {
@@ -32,7 +32,7 @@ export function backoffMs(options: {
  * 403 of a starting API server doesn't inherit the age of the outage before it. Faults that
  * alternate all grow old.
  */
-export class FaultAge {
+export class FailureDuration {
   /** By HTTP status: when it first came (monotonic milliseconds). */
   readonly #since = new Map<number | undefined, number>();
 
@@ -52,10 +52,10 @@ export class FaultAge {
 }
 
 /** The pauses of a loop that repeats a request until it succeeds. */
-export class Retries {
+export class RetryBackoff {
   readonly #clock: Clock;
   readonly #shortestMs: number;
-  readonly #age = new FaultAge();
+  readonly #duration = new FailureDuration();
 
   constructor(clock: Clock, shortestMs: number) {
     this.#clock = clock;
@@ -65,16 +65,16 @@ export class Retries {
   /** Returns the pause after this failure (milliseconds). It's short while nobody answers. */
   failed(error: unknown): number {
     const shortestMs = this.#shortestMs;
-    const lastedMs = this.#age.failed(error, this.#clock.now());
+    const lastedMs = this.#duration.failed(error, this.#clock.now());
     return isUnanswered(error) ? shortestMs : backoffMs({ lastedMs, shortestMs });
   }
 
   succeeded(): void {
-    this.#age.succeeded();
+    this.#duration.succeeded();
   }
 }
 
-interface Dispute {
+interface CorrectionSeries {
   readonly since: number;
   /** When the latest correction is due, or when it was made. */
   readonly at: number;
@@ -82,10 +82,10 @@ interface Dispute {
 }
 
 /** Spaces the corrections of objects that another program keeps changing back. */
-export class Corrections {
+export class CorrectionBackoff {
   readonly #clock: Clock;
   readonly #shortestMs: number;
-  readonly #disputes = new Map<string, Dispute>();
+  readonly #seriesByKey = new Map<string, CorrectionSeries>();
 
   /** @param shortestMs the wait before the first correction */
   constructor(clock: Clock, shortestMs: number) {
@@ -96,20 +96,20 @@ export class Corrections {
   /** Call it when the object is wrong. Returns the time until its correction (milliseconds). */
   waitMs(key: string): number {
     const now = this.#clock.now();
-    const last = this.#disputes.get(key);
-    const goesOn = last !== undefined && now < last.at + STANDS_MS;
+    const last = this.#seriesByKey.get(key);
+    const goesOn = last !== undefined && now < last.at + SETTLED_MS;
     if (goesOn && !last.isMade) return Math.max(0, last.at - now);
     const since = goesOn ? last.since : now;
     const waitMs = backoffMs({ lastedMs: now - since, shortestMs: this.#shortestMs });
-    this.#disputes.set(key, { since, at: now + waitMs, isMade: false });
-    dropOldest(this.#disputes, MAX_DISPUTES);
+    this.#seriesByKey.set(key, { since, at: now + waitMs, isMade: false });
+    dropOldest(this.#seriesByKey, MAX_KEYS);
     return waitMs;
   }
 
   /** Call it when you write the object. */
   made(key: string): void {
-    const dispute = this.#disputes.get(key);
-    if (dispute?.isMade !== false) return;
-    this.#disputes.set(key, { since: dispute.since, at: this.#clock.now(), isMade: true });
+    const series = this.#seriesByKey.get(key);
+    if (series?.isMade !== false) return;
+    this.#seriesByKey.set(key, { since: series.since, at: this.#clock.now(), isMade: true });
   }
 }

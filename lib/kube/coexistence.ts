@@ -5,7 +5,7 @@
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
-import { Retries } from "./backoff.ts";
+import { RetryBackoff } from "./backoff.ts";
 import type { KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
 import { isMetalLb, metalLbSelectors } from "./metallb-pods.ts";
@@ -57,7 +57,7 @@ export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise
   const { client, clock, log, namespace } = options;
   let foundAt: number | undefined;
   let isWarned = false;
-  const retries = new Retries(clock, POLL_INTERVAL_MS);
+  const retries = new RetryBackoff(clock, POLL_INTERVAL_MS);
   for (;;) {
     let pauseMs: number;
     try {

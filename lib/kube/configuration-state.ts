@@ -5,7 +5,7 @@
 import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { Corrections } from "./backoff.ts";
+import { CorrectionBackoff } from "./backoff.ts";
 import type { KubeClient } from "./client.ts";
 import { Informer } from "./informer.ts";
 import { configurationStates, type CustomResource, type OwnerReference } from "./objects.ts";
@@ -46,7 +46,7 @@ interface Summary {
 export class ConfigurationStateWriter {
   readonly #options: ConfigurationStateOptions;
   readonly #queue: WorkQueue;
-  readonly #corrections: Corrections;
+  readonly #corrections: CorrectionBackoff;
   readonly #informer: Informer<CustomResource>;
   readonly #errors = new Map<string, readonly string[]>();
   #summary: Summary | undefined;
@@ -58,7 +58,7 @@ export class ConfigurationStateWriter {
     this.#options = options;
     const { client, clock, random, log, namespace, name } = options;
     this.#queue = new WorkQueue({ name: "configurationState", clock, random, log });
-    this.#corrections = new Corrections(clock, REWRITE_MS);
+    this.#corrections = new CorrectionBackoff(clock, REWRITE_MS);
     this.#informer = new Informer({
       client,
       clock,

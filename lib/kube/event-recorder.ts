@@ -6,7 +6,7 @@ import { dropOldest } from "../drop-oldest.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { Retries } from "./backoff.ts";
+import { RetryBackoff } from "./backoff.ts";
 import { isConflict, isNotFound, isOutage, isThrottled, type KubeClient } from "./client.ts";
 import {
   apiVersionOf,
@@ -159,7 +159,7 @@ export class EventRecorder {
     // Repeats within one turn of the event loop result in one write.
     await Promise.resolve();
     const { clock } = this.#options;
-    const retries = new Retries(clock, RETRY_MS);
+    const retries = new RetryBackoff(clock, RETRY_MS);
     for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
       try {

@@ -14,12 +14,13 @@ const PERSISTS_MS = { error: 5_000, routine: 60_000 } as const;
 const REMINDER_MS = 3_600_000;
 
 /** The logs of this process that have failing keys. */
-const troubled = new Set<FailureLog>();
+const logsWithFailures = new Set<FailureLog>();
 
 /** By name of the queue: how many keys of this process keep failing. */
 export function failingKeys(): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  for (const { queue, size } of troubled) counts.set(queue, (counts.get(queue) ?? 0) + size);
+  for (const { queue, size } of logsWithFailures)
+    counts.set(queue, (counts.get(queue) ?? 0) + size);
   return counts;
 }
 
@@ -52,7 +53,7 @@ export class FailureLog {
     const persists = lastedMs >= PERSISTS_MS[isRoutine ? "routine" : "error"];
     if (persists) {
       this.#keys.add(key);
-      troubled.add(this);
+      logsWithFailures.add(this);
     }
     if (error !== undefined && !(error instanceof KubeError)) {
       this.#logBug(error, fields);
@@ -69,7 +70,7 @@ export class FailureLog {
 
   succeeded(key: string): void {
     if (!this.#keys.delete(key) || this.#keys.size > 0) return;
-    troubled.delete(this);
+    logsWithFailures.delete(this);
     if (this.#warnedAt.size === 0) return;
     this.#warnedAt.clear();
     this.#log.info("updatesRecovered", {
@@ -79,7 +80,7 @@ export class FailureLog {
   }
 
   stop(): void {
-    troubled.delete(this);
+    logsWithFailures.delete(this);
   }
 
   #logBug(error: unknown, fields: object): void {

@@ -146,9 +146,9 @@ describe("Informer", () => {
       log: { ...silentLogger, warn: (event) => warnings.push(event) },
     });
     informer.start();
-    for (let turn = 0; turn < 9; turn++) {
-      client.put(nodes, { metadata: { name: `n${turn}` } });
-      if (turn % 3 === 2) client.compact();
+    for (let index = 0; index < 9; index++) {
+      client.put(nodes, { metadata: { name: `n${index}` } });
+      if (index % 3 === 2) client.compact();
       await clock.advance(150_000);
       client.endWatches(
         new KubeError({ code: 0, reason: "Silent", message: "a watch was silent for 150 s" }),
@@ -277,10 +277,10 @@ describe("Informer", () => {
     await informer.stop();
   });
 
-  test("isFollowing is true from the open watch until two failures in a row", async () => {
+  test("isWatchHealthy is true from the open watch until two failures in a row", async () => {
     const seen: boolean[] = [];
     const { client, clock, informer } = setUp({
-      onFollowing: () => pushChange(seen, informer.isFollowing),
+      onWatchStateChange: () => pushChange(seen, informer.isWatchHealthy),
     });
     client.failNext({
       verb: "watch",
@@ -288,7 +288,7 @@ describe("Informer", () => {
     });
     informer.start();
     await informer.whenSynced();
-    expect(informer.isFollowing).toBe(false);
+    expect(informer.isWatchHealthy).toBe(false);
     await clock.advance(5_000);
     expect(seen).toEqual([true]);
     client.endWatches();
@@ -314,10 +314,10 @@ describe("Informer", () => {
       (event: string): void => {
         reported.push(`${level} ${event}`);
       };
-    const following: boolean[] = [];
+    const healthChanges: boolean[] = [];
     const { client, clock, informer } = setUp({
       log: { ...silentLogger, info: note("info"), warn: note("warn") },
-      onFollowing: () => pushChange(following, informer.isFollowing),
+      onWatchStateChange: () => pushChange(healthChanges, informer.isWatchHealthy),
     });
     informer.start();
     await clock.advance(0);
@@ -332,7 +332,7 @@ describe("Informer", () => {
       await clock.advance(250);
       expect(client.openWatches, `after cut ${cut}`).toBe(1);
     }
-    expect(following).toEqual([true]);
+    expect(healthChanges).toEqual([true]);
     expect(reported).toEqual([]);
     await clock.advance(150_000);
     client.endWatches(silent);
@@ -343,7 +343,7 @@ describe("Informer", () => {
     client.bookmark();
     await clock.advance(0);
     expect(reported).toEqual(["warn watchFailed", "info watchRecovered"]);
-    expect(following).toEqual([true, false, true]);
+    expect(healthChanges).toEqual([true, false, true]);
     await informer.stop();
   });
 

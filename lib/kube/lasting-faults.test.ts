@@ -4,7 +4,7 @@ import { FakeClock } from "../runtime/clock-fake.ts";
 import { createLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
 import { createSharedMetrics } from "../server/metrics.ts";
-import { Corrections, Retries } from "./backoff.ts";
+import { CorrectionBackoff, RetryBackoff } from "./backoff.ts";
 import { KubeError } from "./client.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -103,15 +103,15 @@ test.each([
 
 test("errors that alternate still back off", async () => {
   const queue = new Failing(REFUSED);
-  for (let round = 0; round < 1_000; round++) {
-    await queue.failWith(round % 2 === 0 ? CONFLICT : REFUSED, 1_700);
+  for (let iteration = 0; iteration < 1_000; iteration++) {
+    await queue.failWith(iteration % 2 === 0 ? CONFLICT : REFUSED, 1_700);
   }
   expect(queue.attempts).toBeLessThan(100);
 });
 
 test("a loop's pause grows with one fault, and is short again for the next", async () => {
   const clock = new FakeClock();
-  const retries = new Retries(clock, 1_000);
+  const retries = new RetryBackoff(clock, 1_000);
   const seconds = [];
   for (const error of [REFUSED, REFUSED, NO_WEBHOOK, UNREACHABLE, UNREACHABLE, REFUSED]) {
     seconds.push(retries.failed(error) / 1_000);
@@ -181,7 +181,7 @@ test("any other exception is logged at once, and once, as an error with its stac
 
 test("corrections get rare while they are undone, and quick again after one stands", async () => {
   const clock = new FakeClock();
-  const corrections = new Corrections(clock, 1_000);
+  const corrections = new CorrectionBackoff(clock, 1_000);
   let count = 0;
   for (; clock.now() < DAY_MS; count++) {
     await clock.advance(corrections.waitMs("key"));

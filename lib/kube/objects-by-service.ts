@@ -19,7 +19,7 @@ export class ObjectsByService<T extends KubeObject> {
     return this.#objects.size;
   }
 
-  of(service: string): readonly T[] {
+  objectsOf(service: string): readonly T[] {
     return this.#objects.get(service) ?? [];
   }
 
@@ -41,7 +41,7 @@ export class ObjectsByService<T extends KubeObject> {
 
   /** The objects of one Service are in one namespace, so their names differ. */
   #drop(service: string, { metadata: { name } }: T): void {
-    const others = this.of(service).filter(({ metadata }) => metadata.name !== name);
+    const others = this.objectsOf(service).filter(({ metadata }) => metadata.name !== name);
     if (others.length === 0) this.#objects.delete(service);
     else this.#objects.set(service, others);
   }

@@ -92,16 +92,16 @@ describe.each(Object.entries(OUTAGES))("%s", (_, outage) => {
     const { clock, store } = api;
     const client = api.client();
     const common = { client, clock, log, random: seededRandom(ms) };
-    const followed = new Informer({ ...common, type: nodes });
+    const tracked = new Informer({ ...common, type: nodes });
     const other = new Informer({ ...common, type: nodes });
     const late = new Informer({ ...common, type: nodes });
-    const freshness = new ApiFreshness({ ...common, followed: [followed] });
+    const freshness = new ApiFreshness({ ...common, informers: [tracked] });
     const queue = new WorkQueue({ ...common, name: "writes" });
     queue.run(async (name) => {
       await client.create(namespaces, { metadata: { name } });
       return "done";
     });
-    for (const each of [followed, other, freshness]) each.start();
+    for (const each of [tracked, other, freshness]) each.start();
     await clock.advance(200_000);
 
     const passing = outage(api, ms);
@@ -113,7 +113,7 @@ describe.each(Object.entries(OUTAGES))("%s", (_, outage) => {
     await clock.advance(2_000);
 
     expect(freshness.fresh).toBe(true);
-    expect([followed, other, late].map((each) => each.list().length)).toEqual([1, 1, 1]);
+    expect([tracked, other, late].map((each) => each.list().length)).toEqual([1, 1, 1]);
     expect(store.peekAll(namespaces)).toHaveLength(20);
   });
 });

@@ -6,11 +6,11 @@ import type { Change } from "./informer.ts";
 import type { KubeObject } from "./objects.ts";
 
 /** The object's resourceVersion. 0 if it isn't a number. */
-export function versionOf({ metadata: { resourceVersion = "" } }: KubeObject): bigint {
+export function resourceVersionOf({ metadata: { resourceVersion = "" } }: KubeObject): bigint {
   return /^[0-9]+$/.test(resourceVersion) ? BigInt(resourceVersion) : 0n;
 }
 
 /** Whether the object went back to an earlier version, because etcd was restored from a backup. */
 export function wasRestored({ object, previous }: Change<KubeObject>): boolean {
-  return previous !== undefined && versionOf(object) < versionOf(previous);
+  return previous !== undefined && resourceVersionOf(object) < resourceVersionOf(previous);
 }

@@ -3,7 +3,7 @@
  * annotations that Herald reads. Most of an API server's response is something else: managed
  * fields, pod specifications, images of nodes.
  */
-import { ANNOTATIONS_READ, unknownKey } from "../config/annotations.ts";
+import { ANNOTATIONS_READ, unknownAnnotationKey } from "../config/annotations.ts";
 import {
   ADDRESS_ASSIGNED,
   ANNOUNCED,
@@ -110,7 +110,7 @@ export function identityOf(metadata: ObjectMeta): ObjectMeta {
 export function stripMetadata(metadata: ObjectMeta): ObjectMeta {
   const kept: ObjectMeta = defined(metadata, METADATA_FIELDS);
   if (metadata.annotations !== undefined) {
-    const unknown = unknownKey(metadata.annotations);
+    const unknown = unknownAnnotationKey(metadata.annotations);
     const annotations = {
       ...defined(metadata.annotations, ANNOTATIONS_READ),
       ...(unknown === undefined ? {} : { [unknown]: "" }),

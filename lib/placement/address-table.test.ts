@@ -95,9 +95,9 @@ describe("AddressTable", () => {
         address: "10.0.0.1",
         group: "10.0.0.1",
         candidates: [
-          { node: "node1", score: 1, interfaces: ["eth0"], tier: 1 },
+          { node: "node1", score: 1, interfaces: ["eth0"], sharedIpPenalty: 1 },
           { node: "node2", score: 3, interfaces: ["eth0", "eth1"] },
-          { node: "node3", score: 0, interfaces: ["eth1"], tier: 2 },
+          { node: "node3", score: 0, interfaces: ["eth1"], sharedIpPenalty: 2 },
         ],
       },
     ]);
@@ -106,12 +106,12 @@ describe("AddressTable", () => {
   test("prefers the node of the oldest Service to that of all younger ones", () => {
     const table = new AddressTable();
     table.apply([
-      ["ns/a", { ...announcement(["10.0.0.1"], ["node1"]), seniority: "2" }],
-      ["ns/b", { ...announcement(["10.0.0.1"], ["node1"]), seniority: "3" }],
-      ["ns/c", { ...announcement(["10.0.0.1"], ["node2"]), seniority: "1" }],
+      ["ns/a", { ...announcement(["10.0.0.1"], ["node1"]), creationOrderKey: "2" }],
+      ["ns/b", { ...announcement(["10.0.0.1"], ["node1"]), creationOrderKey: "3" }],
+      ["ns/c", { ...announcement(["10.0.0.1"], ["node2"]), creationOrderKey: "1" }],
     ]);
     expect(table.row("10.0.0.1")?.candidates).toEqual([
-      { node: "node1", score: 0, tier: 1 },
+      { node: "node1", score: 0, sharedIpPenalty: 1 },
       { node: "node2", score: 0 },
     ]);
   });
@@ -142,9 +142,9 @@ describe("AddressTable", () => {
     ]);
     expect(new Set(table.rows().map((row) => row.group))).toEqual(new Set(["10.0.0.1"]));
     for (const { candidates } of table.rows()) {
-      expect(candidates.filter(({ tier }) => tier === undefined)).toMatchObject([
-        { node: "node2" },
-      ]);
+      expect(
+        candidates.filter(({ sharedIpPenalty }) => sharedIpPenalty === undefined),
+      ).toMatchObject([{ node: "node2" }]);
     }
     const delta = table.apply([["ns/b", undefined]]);
     expect(delta.remove).toEqual(["10.0.0.1"]);
@@ -163,9 +163,9 @@ const arbitraryAnnouncement = fc
     score: fc.integer({ min: 0, max: 2 }),
     interfaces: fc.option(fc.subarray(["eth0", "eth1"], { minLength: 1 }), { nil: undefined }),
   })
-  .map(({ addresses: held, nodes, score, interfaces }) =>
+  .map(({ addresses: allocated, nodes, score, interfaces }) =>
     announcement(
-      held,
+      allocated,
       nodes.map((name): [string, number] => [name, score]),
       interfaces,
     ),
@@ -233,13 +233,13 @@ describe("the election", () => {
 
   test("moves a shared IP when its oldest Service is created again", () => {
     const table = new AddressTable();
-    const on = (node: string, seniority: string): TableChange => [
+    const on = (node: string, creationOrderKey: string): TableChange => [
       `ns/${node}`,
-      { ...announcement(["10.0.0.1"], [node]), seniority },
+      { ...announcement(["10.0.0.1"], [node]), creationOrderKey },
     ];
     table.apply([on("a", "1"), on("b", "2")]);
     const [row] = table.apply([on("a", "3")]).upsert;
-    expect(row?.candidates.map(({ tier = 0 }) => tier)).toEqual([1, 0]);
+    expect(row?.candidates.map(({ sharedIpPenalty = 0 }) => sharedIpPenalty)).toEqual([1, 0]);
   });
 
   test("sees a shared IP as new only if all Services are, and as MetalLB's if one is", () => {
@@ -268,7 +268,7 @@ test("one Local Service draws the IP of several others to its node", () => {
     ["ns/b", everywhere],
     ["ns/c", announcement(["10.0.0.1"], ["node2"])],
   ]);
-  expect(upsert[0]?.candidates.map(({ tier = 0 }) => tier)).toEqual([1, 0]);
+  expect(upsert[0]?.candidates.map(({ sharedIpPenalty = 0 }) => sharedIpPenalty)).toEqual([1, 0]);
 });
 
 test.each(["ns/a", "ns/b"])("a shared IP has the pods, score, and interfaces of %s", (special) => {

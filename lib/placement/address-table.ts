@@ -16,7 +16,7 @@ import {
   type ClientSample,
   joinInterfaces,
 } from "./eligibility.ts";
-import { tiersOf } from "./tiers.ts";
+import { sharedIpPenaltiesOf } from "./shared-ip-penalty.ts";
 
 /** A VIP, and the nodes that may announce it. */
 export interface AddressRow {
@@ -56,7 +56,7 @@ export type TableChange = readonly [key: string, announcement: Announcement | un
 /** Computes the rows. `apply` changes everything or nothing. */
 export class AddressTable {
   readonly #services = new Map<string, Announcement>();
-  readonly #holders = new Map<string, Set<string>>();
+  readonly #servicesByAddress = new Map<string, Set<string>>();
   readonly #rows = new Map<string, AddressRow>();
   readonly #node: string | undefined;
 
@@ -91,7 +91,7 @@ export class AddressTable {
 
   /** Keys of the Services that have the address, sorted. */
   servicesOf(address: string): readonly string[] {
-    return [...(this.#holders.get(address) ?? [])].sort(compareText);
+    return [...(this.#servicesByAddress.get(address) ?? [])].sort(compareText);
   }
 
   /** Keys of all Services in the table. */
@@ -113,7 +113,7 @@ export class AddressTable {
     const done = new Set<string>();
     for (const start of touched) {
       if (done.has(start)) continue;
-      if (!this.#holders.has(start)) {
+      if (!this.#servicesByAddress.has(start)) {
         if (this.#rows.delete(start)) remove.push(start);
         continue;
       }
@@ -131,9 +131,9 @@ export class AddressTable {
 
   #replace(key: string, announcement: Announcement | undefined): void {
     for (const address of this.addressesOf(key)) {
-      const holders = this.#holders.get(address);
-      holders?.delete(key);
-      if (holders?.size === 0) this.#holders.delete(address);
+      const keys = this.#servicesByAddress.get(address);
+      keys?.delete(key);
+      if (keys?.size === 0) this.#servicesByAddress.delete(address);
     }
     if (announcement === undefined) {
       this.#services.delete(key);
@@ -141,9 +141,9 @@ export class AddressTable {
     }
     this.#services.set(key, announcement);
     for (const address of announcement.addresses) {
-      const holders = this.#holders.get(address);
-      if (holders === undefined) this.#holders.set(address, new Set([key]));
-      else holders.add(key);
+      const keys = this.#servicesByAddress.get(address);
+      if (keys === undefined) this.#servicesByAddress.set(address, new Set([key]));
+      else keys.add(key);
     }
   }
 
@@ -154,7 +154,7 @@ export class AddressTable {
     done.add(start);
     // Breadth-first search over Services and their addresses: the list grows during the loop.
     for (const address of addresses) {
-      for (const key of this.#holders.get(address) ?? []) {
+      for (const key of this.#servicesByAddress.get(address) ?? []) {
         members.add(key);
         for (const other of this.addressesOf(key)) {
           if (done.has(other)) continue;
@@ -208,16 +208,16 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
     const known = byNode.get(candidate.node);
     byNode.set(candidate.node, known === undefined ? candidate : mergeCandidate(known, candidate));
   }
-  const sharers = announcements.map(({ seniority, candidates }) => ({
-    seniority,
+  const sharers = announcements.map(({ creationOrderKey, candidates }) => ({
+    creationOrderKey,
     nodes: new Set(candidates.map(({ node }) => node)),
   }));
-  const tiers = tiersOf(byNode.keys(), sharers);
+  const penalties = sharedIpPenaltiesOf(byNode.keys(), sharers);
   return [...byNode.values()]
     .sort((a, b) => compareText(a.node, b.node))
     .map((candidate) => {
-      const tier = tiers.get(candidate.node) ?? 0;
-      return tier === 0 ? candidate : { ...candidate, tier };
+      const sharedIpPenalty = penalties.get(candidate.node) ?? 0;
+      return sharedIpPenalty === 0 ? candidate : { ...candidate, sharedIpPenalty };
     });
 }
 
@@ -228,7 +228,11 @@ function mergeCandidate(a: Candidate, b: Candidate): Candidate {
 
 function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return sameTexts(a.addresses, b.addresses) && a.seniority === b.seniority && samePlacement(a, b);
+  return (
+    sameTexts(a.addresses, b.addresses) &&
+    a.creationOrderKey === b.creationOrderKey &&
+    samePlacement(a, b)
+  );
 }
 
 function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
@@ -261,7 +265,14 @@ function sameTexts(a: readonly string[], b: readonly string[]): boolean {
 function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  const keys = ["node", "score", "isLastResort", "isCordoned", "isOutdated", "tier"] as const;
+  const keys = [
+    "node",
+    "score",
+    "isLastResort",
+    "isCordoned",
+    "isOutdated",
+    "sharedIpPenalty",
+  ] as const;
   return a.every(
     (candidate, index) =>
       keys.every((key) => candidate[key] === b[index]?.[key]) &&

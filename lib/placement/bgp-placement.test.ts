@@ -3,9 +3,19 @@ import { describe, expect, test } from "vitest";
 import { MAX_AS_PATH_PREPEND } from "../config/bgp/bgp-advertisement.ts";
 import { parseBgp } from "../config/bgp/parse-bgp.ts";
 import { parseConfig } from "../config/parse-config.ts";
-import { announcementsOf, routesTo, type ServedService, withBackupRoutes } from "./bgp-routes.ts";
+import {
+  announcementsOf,
+  routesTo,
+  type ServiceWithEndpoints,
+  withBackupRoutes,
+} from "./bgp-routes.ts";
 import { label, node, service } from "./eligibility-fake.ts";
-import { isUsableForBgp, type NodeInfo, type ServiceInfo, servingOf } from "./eligibility.ts";
+import {
+  isUsableForBgp,
+  type NodeInfo,
+  type ServiceInfo,
+  servingEndpointsOf,
+} from "./eligibility.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 import type { Route } from "./route.ts";
 
@@ -14,7 +24,11 @@ const loadBalancerClass = "example.com/herald";
 const CLUSTER = { localTraffic: false };
 
 /** A Service with the policy Local that shares HOST. Each letter of `pods` is a pod's node. */
-function served(name: string, pods: string, fields: Partial<ServiceInfo> = {}): ServedService {
+function served(
+  name: string,
+  pods: string,
+  fields: Partial<ServiceInfo> = {},
+): ServiceWithEndpoints {
   const usual = {
     localTraffic: true,
     sharesAddress: true,
@@ -22,15 +36,15 @@ function served(name: string, pods: string, fields: Partial<ServiceInfo> = {}): 
     ingress: ["10.0.0.17"],
   };
   return {
-    info: service({ key: name, seniority: name, labels: { name }, ...usual, ...fields }),
-    serving: servingOf(Array.from(pods, (nodeName) => ({ nodeName }))),
+    info: service({ key: name, creationOrderKey: name, labels: { name }, ...usual, ...fields }),
+    serving: servingEndpointsOf(Array.from(pods, (nodeName) => ({ nodeName }))),
   };
 }
 
 /** By prefix. */
 function routesOf(
-  from: NodeInfo & { readonly isUnfit?: boolean },
-  services: readonly ServedService[],
+  from: NodeInfo & { readonly cannotForward?: boolean },
+  services: readonly ServiceWithEndpoints[],
   spec: object = {},
   addresses = ["10.0.0.0/24"],
 ): Record<string, Route> {
@@ -39,14 +53,14 @@ function routesOf(
     config: parseConfig({ pools, l2Advertisements: [] }).config,
     bgp: parseBgp({ pools, advertisements: [{ metadata: { name: "ad" }, spec }] }, [{}]).config,
     node: from,
-    isUnfit: from.isUnfit ?? false,
+    cannotForward: from.cannotForward ?? false,
     options: { node: from.name, ignoreExcludeLb: false, loadBalancerClass },
   };
   const all = services.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
   return Object.fromEntries(routesTo("router", withBackupRoutes(all, services, context)));
 }
 
-test.each<[string, ServedService, Partial<NodeInfo>?]>([
+test.each<[string, ServiceWithEndpoints, Partial<NodeInfo>?]>([
   ["the Service has another type", served("1", "a", { type: "NodePort" })],
   ["the Service has another class", served("1", "a", { loadBalancerClass: "other" })],
   ["the Service has no class", served("1", "a", { loadBalancerClass: undefined })],
@@ -56,7 +70,10 @@ test.each<[string, ServedService, Partial<NodeInfo>?]>([
     "its own pod terminates, and another one is ready",
     {
       ...served("1", ""),
-      serving: servingOf([{ nodeName: "a", ready: false, serving: true }, { nodeName: "b" }]),
+      serving: servingEndpointsOf([
+        { nodeName: "a", ready: false, serving: true },
+        { nodeName: "b" },
+      ]),
     },
   ],
   ["the address is in no pool", served("1", "a", { ingress: ["10.9.0.1"] })],
@@ -112,7 +129,7 @@ test("all routes of a node that can't forward lose, over iBGP and over eBGP", ()
     asPathPrepend: MAX_AS_PATH_PREPEND + 1,
     communities: [expect.anything()],
   };
-  expect(routesOf({ ...node("a"), isUnfit: true }, [served("1", "a")], spec)).toMatchObject({
+  expect(routesOf({ ...node("a"), cannotForward: true }, [served("1", "a")], spec)).toMatchObject({
     [HOST]: { ...backup, pods: 1 },
     "10.0.0.0/24": backup,
   });
@@ -168,7 +185,8 @@ describe("on a shared IP", () => {
     const services = [served("1", "abc"), served("2", "ab"), served("3", "ac")];
     const paths = ["a", "b", "c"].flatMap((name) =>
       [false, true].map(
-        (isUnfit) => routesOf({ ...node(name), isUnfit }, services)[HOST]?.asPathPrepend ?? 0,
+        (cannotForward) =>
+          routesOf({ ...node(name), cannotForward }, services)[HOST]?.asPathPrepend ?? 0,
       ),
     );
     expect(paths).toEqual([...new Set(paths)].toSorted((x, y) => x - y));
@@ -201,7 +219,7 @@ describe("on a shared IP", () => {
     ).toBeGreaterThan(0);
   });
 
-  test.each<[string, ServedService]>([
+  test.each<[string, ServiceWithEndpoints]>([
     ["the policy Cluster", served("1", "b", CLUSTER)],
     ["another class", served("1", "b", { loadBalancerClass: "other" })],
     ["another IP", served("1", "b", { ingress: ["10.0.0.18"] })],

@@ -60,7 +60,7 @@ function routesOf(services: readonly ServiceInfo[], specs: readonly object[]): s
   const announcements = services.flatMap((each) =>
     announcementsOf(
       each,
-      { any: true, nodes: new Map([["node1", 3]]), ending: new Map() },
+      { any: true, nodes: new Map([["node1", 3]]), terminating: new Map() },
       context,
     ),
   );
@@ -176,7 +176,7 @@ test("only a pool that is smaller than the aggregate falls back to host routes",
   const lengthOf = (address: string): number[] =>
     announcementsOf(
       service("web", [address]),
-      { any: true, nodes: new Map(), ending: new Map() },
+      { any: true, nodes: new Map(), terminating: new Map() },
       context,
     ).map(({ route }) => route.length);
   expect([lengthOf("10.0.0.1"), lengthOf("10.0.1.1")]).toEqual([[24], [32]]);
@@ -202,7 +202,7 @@ test.each([[[]], [[object("l2", {})]]])(
     expect(
       announcementsOf(
         { ...service("web", ["10.0.0.1"]), pool: "old" },
-        { any: true, nodes: new Map(), ending: new Map() },
+        { any: true, nodes: new Map(), terminating: new Map() },
         context,
       ),
     ).toMatchObject([{ ip: "10.0.0.1", sample }]);

@@ -6,10 +6,10 @@ import { advertisement, config, evaluate, label, node, service } from "./eligibi
 import {
   advertisementsFor,
   type Candidate,
-  Coverage,
-  prefer,
-  servingOf,
-  withoutPin,
+  AdvertisementCoverage,
+  withPreferredNode,
+  servingEndpointsOf,
+  withoutPreferredNode,
 } from "./eligibility.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 
@@ -78,13 +78,16 @@ test.each<[string, Parameters<typeof evaluate>[0], Partial<Candidate>]>([
 });
 
 test("a node still serves while its last pod ends, and another node has a ready one", () => {
-  const { ending } = servingOf([{ nodeName: "a", ready: false, serving: true }, { nodeName: "b" }]);
-  expect([...ending]).toEqual([["a", 1]]);
+  const { terminating } = servingEndpointsOf([
+    { nodeName: "a", ready: false, serving: true },
+    { nodeName: "b" },
+  ]);
+  expect([...terminating]).toEqual([["a", 1]]);
 });
 
 test("the election learns a Service's age and traffic, and whether its address is new", () => {
   const sample = { protocol: "TCP", port: 80, clients: [] } as const;
-  const facts = { seniority: "2026", sample, isReplaceable: true };
+  const facts = { creationOrderKey: "2026", sample, isReplaceable: true };
   expect(evaluate({ service: service(facts) })).toMatchObject(facts);
 });
 
@@ -93,7 +96,7 @@ test("Services with different advertisements get different nodes", () => {
   const ads = racks.map((name) => advertisement({ name, nodeSelectors: [label("rack", name)] }));
   const nodes = racks.map((rack) => node(rack, { labels: { rack } }));
   const options = { node: "a", ignoreExcludeLb: false, loadBalancerClass: undefined };
-  const coverage = new Coverage(config(...ads), nodes, options);
+  const coverage = new AdvertisementCoverage(config(...ads), nodes, options);
   expect(ads.map((each) => coverage.candidates([each]))).toMatchObject([
     [{ node: "a" }],
     [{ node: "b" }],
@@ -119,8 +122,8 @@ test.each([
 });
 
 test("without its preferred node, a Service has the preferences of its advertisement", () => {
-  const candidates = [{ node: "a", score: 5, tier: 1 }];
-  expect(withoutPin(prefer(candidates, "a"))).toEqual(candidates);
+  const candidates = [{ node: "a", score: 5, sharedIpPenalty: 1 }];
+  expect(withoutPreferredNode(withPreferredNode(candidates, "a"))).toEqual(candidates);
 });
 
 test.each([

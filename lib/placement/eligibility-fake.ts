@@ -2,14 +2,14 @@
 import type { Config, L2Advertisement, LabelSelector, Pool } from "../config/config.ts";
 import { parseIpRange } from "../net/ip-address.ts";
 import {
-  Coverage,
+  AdvertisementCoverage,
   type Eligibility,
   eligibilityOf,
   type EligibilityOptions,
   type EndpointInfo,
   type NodeInfo,
   type ServiceInfo,
-  servingOf,
+  servingEndpointsOf,
 } from "./eligibility.ts";
 
 const here: EligibilityOptions = {
@@ -76,10 +76,14 @@ export function evaluate(parts: {
   nodes?: NodeInfo[];
   options?: Partial<EligibilityOptions>;
 }): Eligibility {
-  const coverage = new Coverage(
+  const coverage = new AdvertisementCoverage(
     parts.config ?? config(advertisement()),
     parts.nodes ?? threeNodes,
     { ...here, ...parts.options },
   );
-  return eligibilityOf(parts.service ?? service(), servingOf(parts.endpoints ?? ready), coverage);
+  return eligibilityOf(
+    parts.service ?? service(),
+    servingEndpointsOf(parts.endpoints ?? ready),
+    coverage,
+  );
 }

@@ -45,7 +45,7 @@ test.each<[string, Partial<Service>, Partial<ServiceInfo>]>([
   [
     "its age, if it shares",
     annotated("metallb.io/allow-shared-ip", ""),
-    { sharesAddress: true, seniority: "2026-01-01T00:00:00Z shop/web" },
+    { sharesAddress: true, creationOrderKey: "2026-01-01T00:00:00Z shop/web" },
   ],
   [
     "its addresses",

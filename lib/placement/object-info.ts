@@ -1,5 +1,9 @@
 /** Reads the few fields of Kubernetes objects that decide which node announces a Service. */
-import { formerPool, PREFERRED_NODE, readServiceAnnotations } from "../config/annotations.ts";
+import {
+  allocatedFromPoolOf,
+  PREFERRED_NODE,
+  readServiceAnnotations,
+} from "../config/annotations.ts";
 import { hasReplaceableAddresses } from "../config/service-conditions.ts";
 import {
   type EndpointSlice,
@@ -25,8 +29,8 @@ export function serviceInfo(service: Service): ServiceInfo {
     labels: service.metadata.labels ?? {},
     localTraffic: service.spec.externalTrafficPolicy === "Local",
     sharesAddress,
-    ...(sharesAddress && { seniority: `${creationTimestamp} ${key}` }),
-    pool: formerPool(service.metadata),
+    ...(sharesAddress && { creationOrderKey: `${creationTimestamp} ${key}` }),
+    pool: allocatedFromPoolOf(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
     ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) => nonEmpty(entry.ip)),
     sample: sampleOf(service.spec),

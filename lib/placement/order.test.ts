@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { servingOf } from "./eligibility.ts";
+import { servingEndpointsOf } from "./eligibility.ts";
 import { endpointInfo } from "./object-info.ts";
 import { comparePriorities, type Priority } from "./order.ts";
 
@@ -23,9 +23,9 @@ test.each<[string, Partial<Priority>, Partial<Priority>]>([
     {},
     { interfaceScore: 2, isLastResort: true },
   ],
-  ["a better interface beats a better tier", {}, { interfaceScore: 2, tier: 1 }],
-  ["the best tier beats the next one", { tier: 1 }, {}],
-  ["a better tier beats readiness", { tier: 2 }, { tier: 1, isReady: false }],
+  ["a better interface beats a better tier", {}, { interfaceScore: 2, sharedIpPenalty: 1 }],
+  ["the best tier beats the next one", { sharedIpPenalty: 1 }, {}],
+  ["a better tier beats readiness", { sharedIpPenalty: 2 }, { sharedIpPenalty: 1, isReady: false }],
   ["a better interface beats readiness", {}, { interfaceScore: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],
   ["a cordoned worker beats a last resort", { isLastResort: true, score: 1 }, { isCordoned: true }],
@@ -54,5 +54,5 @@ test.each([
     conditions: { ready: index > 0, terminating: index === 0 },
   }));
   const slice = { metadata: { name: "web" }, addressType: "IPv4", endpoints } as const;
-  expect([...(servingOf(endpointInfo(slice)).outdated ?? [])]).toEqual(outdated);
+  expect([...(servingEndpointsOf(endpointInfo(slice)).outdated ?? [])]).toEqual(outdated);
 });

@@ -11,7 +11,7 @@ interface Pending {
  * Turns of the event loop for promises between two timers. This is enough for the chains of awaits
  * in this repository.
  */
-const SETTLE_TURNS = 5;
+const SETTLE_ITERATIONS = 5;
 
 /**
  * A virtual clock. Monotonic time starts at 0, and wall time at `wallMs` (by default
@@ -86,7 +86,7 @@ function firesBefore(a: Pending, b: Pending): boolean {
 
 /** Lets every promise that can make progress without I/O do so. */
 export async function settle(): Promise<void> {
-  for (let turn = 0; turn < SETTLE_TURNS; turn += 1) {
+  for (let iteration = 0; iteration < SETTLE_ITERATIONS; iteration += 1) {
     await new Promise<void>((resolve) => {
       setImmediate(resolve);
     });

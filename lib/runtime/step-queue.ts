@@ -1,10 +1,10 @@
 /** Spreads steps over the turns of the event loop, so that timers and sockets needn't wait. */
 export class StepQueue {
-  readonly #stepsPerTurn: number;
+  readonly #stepsPerIteration: number;
   readonly #waiting: (() => void)[] = [];
 
-  constructor(stepsPerTurn: number) {
-    this.#stepsPerTurn = stepsPerTurn;
+  constructor(stepsPerIteration: number) {
+    this.#stepsPerIteration = stepsPerIteration;
   }
 
   /** Runs the step after all earlier ones, and never synchronously. */
@@ -13,7 +13,7 @@ export class StepQueue {
   }
 
   #run(): void {
-    const due = this.#waiting.splice(0, this.#stepsPerTurn);
+    const due = this.#waiting.splice(0, this.#stepsPerIteration);
     if (this.#waiting.length > 0) setImmediate(() => this.#run());
     for (const step of due) step();
   }

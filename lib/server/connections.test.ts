@@ -9,9 +9,9 @@ import {
   type HttpResponse,
   HttpService,
   MAX_REQUESTS,
-  SLICE_BYTES,
-  SLICES_PER_TURN,
-  text,
+  CHUNK_BYTES,
+  CHUNKS_PER_ITERATION,
+  textResponse,
 } from "./connections.ts";
 import { listen } from "./http-server.ts";
 
@@ -19,7 +19,7 @@ const host = "127.0.0.1";
 const GET = "GET / HTTP/1.1\r\nhost: x\r\n\r\n";
 const IDLE_MS = 60_000;
 const { connections: MAX_CONNECTIONS, newPerSecond: MAX_NEW_PER_SECOND } = DEFAULT_LIMITS;
-const OK = text(200, "ok");
+const OK = textResponse(200, "ok");
 
 const post = (length: number): string => GET.replace("\r\n", `\r\ncontent-length: ${length}\r\n`);
 
@@ -81,7 +81,7 @@ test.each([GET, GET.replace("\r\n", "\r\nexpect: more\r\n"), "GET / HTTP/1.1\r\n
 );
 
 test("parses only a few slices of all connections in each turn", async () => {
-  const [CLIENTS, BYTES] = [3 * SLICES_PER_TURN, 20 * SLICE_BYTES];
+  const [CLIENTS, BYTES] = [3 * CHUNKS_PER_ITERATION, 20 * CHUNK_BYTES];
   const { open, requests } = await start(never);
   const sockets: Socket[] = [];
   while (sockets.length < CLIENTS) sockets.push(await open(post(BYTES)));
@@ -91,7 +91,7 @@ test("parses only a few slices of all connections in each turn", async () => {
   for (const socket of sockets) socket.write("a".repeat(BYTES));
   for (let before = 0; before < CLIENTS * BYTES; before = parsed) {
     await new Promise(setImmediate);
-    expect(parsed - before).toBeLessThanOrEqual(SLICES_PER_TURN * SLICE_BYTES);
+    expect(parsed - before).toBeLessThanOrEqual(CHUNKS_PER_ITERATION * CHUNK_BYTES);
   }
 });
 

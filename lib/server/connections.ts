@@ -3,7 +3,7 @@
  * with the program's real work. So all of them get their connections, and their HTTP, from here:
  *
  * - A port limits its connections, its requests, and each client's new connections (`PortLimits`).
- * - In one turn of the event loop, a port parses at most SLICES_PER_TURN slices of its input.
+ * - In one turn of the event loop, a port parses at most CHUNKS_PER_ITERATION slices of its input.
  * - A connection carries one request at a time, and MAX_REQUESTS in all.
  * - Whenever the server waits for a client, there is a deadline.
  * - When a connection closes, all its responses count as done, whether or not they were sent.
@@ -33,9 +33,9 @@ export const DEFAULT_LIMITS: PortLimits = { connections: 64, newPerSecond: 100, 
 /** Maximum number of requests on one connection. Unread responses take the kernel's memory. */
 export const MAX_REQUESTS = 100;
 /** This many bytes hold at most about 50 requests, TLS records, or other things that take time. */
-export const SLICE_BYTES = 1024;
+export const CHUNK_BYTES = 1024;
 /** Node.js accepts only one connection in each turn, so long turns would also keep probes out. */
-export const SLICES_PER_TURN = 4;
+export const CHUNKS_PER_ITERATION = 4;
 
 export interface HttpResponse {
   readonly code: number;
@@ -45,7 +45,7 @@ export interface HttpResponse {
 }
 
 /** A response in plain text. */
-export function text(code: number, body: string): HttpResponse {
+export function textResponse(code: number, body: string): HttpResponse {
   return { code, type: "text/plain; charset=utf-8", body };
 }
 
@@ -119,7 +119,7 @@ export class HttpService {
   readonly #http = createServer({ keepAliveTimeout: 0, requireHostHeader: false });
   readonly #tls: ReturnType<typeof createTlsServer> | undefined;
   readonly #clients = new WeakMap<Duplex, Client>();
-  readonly #slices = new StepQueue(SLICES_PER_TURN);
+  readonly #chunks = new StepQueue(CHUNKS_PER_ITERATION);
   /** Requests that `answer` works on. Their clients may have left. */
   #working = 0;
 
@@ -137,14 +137,14 @@ export class HttpService {
       ALPNProtocols: ["http/1.1"],
       handshakeTimeout: this.#limits.timeoutMs,
     })
-      .on("secureConnection", (socket) => this.#serve(inSlices(socket, this.#slices)))
+      .on("secureConnection", (socket) => this.#serve(inChunks(socket, this.#chunks)))
       .on("tlsClientError", (_error, socket) => socket.destroy());
   }
 
   /** Serves a TCP connection from which nothing has been read. `Connections` must have it too. */
   accept(socket: Socket): void {
-    if (this.#tls === undefined) this.#serve(inSlices(socket, this.#slices));
-    else this.#tls.emit("connection", inSlices(socket, this.#slices));
+    if (this.#tls === undefined) this.#serve(inChunks(socket, this.#chunks));
+    else this.#tls.emit("connection", inChunks(socket, this.#chunks));
   }
 
   /**
@@ -181,7 +181,8 @@ export class HttpService {
   }
 
   async #answer(request: IncomingMessage, done: Promise<void>): Promise<HttpResponse> {
-    if (this.#working >= this.#limits.connections) return text(503, "too many requests at once\n");
+    if (this.#working >= this.#limits.connections)
+      return textResponse(503, "too many requests at once\n");
     this.#working++;
     return this.#options.answer(request, done).finally(() => this.#working--);
   }
@@ -259,17 +260,17 @@ class Client {
  * The same connection, which yields a slice whenever it has its turn. Given a socket, Node.js
  * parses megabytes at once, and doesn't stop when the socket is destroyed.
  */
-function inSlices(socket: Duplex, queue: StepQueue): Duplex {
+function inChunks(socket: Duplex, queue: StepQueue): Duplex {
   let isWanted = false;
   const pass = (): void => {
     if (!isWanted) return;
-    const slice: Buffer | null = socket.read(SLICE_BYTES) ?? socket.read();
-    if (slice === null && !socket.readableEnded) return;
+    const chunk: Buffer | null = socket.read(CHUNK_BYTES) ?? socket.read();
+    if (chunk === null && !socket.readableEnded) return;
     isWanted = false;
-    queue.add(() => sliced.destroyed || sliced.push(slice));
+    queue.add(() => chunked.destroyed || chunked.push(chunk));
   };
-  const sliced = new Duplex({
-    readableHighWaterMark: SLICE_BYTES,
+  const chunked = new Duplex({
+    readableHighWaterMark: CHUNK_BYTES,
     read() {
       isWanted = true;
       pass();
@@ -282,6 +283,6 @@ function inSlices(socket: Duplex, queue: StepQueue): Duplex {
   // A client may end its side before the last slice has been read.
   socket.allowHalfOpen = true;
   socket.on("readable", pass).on("end", pass);
-  socket.on("error", () => sliced.destroy()).on("close", () => sliced.destroy());
-  return sliced;
+  socket.on("error", () => chunked.destroy()).on("close", () => chunked.destroy());
+  return chunked;
 }

@@ -12,7 +12,7 @@ import { silentLogger } from "../runtime/log.ts";
 import { issueCertificate } from "./certificates.ts";
 import { startHealthServer, type HttpServer } from "./http-server.ts";
 import {
-  type MetricsGuard,
+  type MetricsAuthOptions,
   type MetricsServerOptions,
   startMetricsServer,
 } from "./metrics-server.ts";
@@ -51,32 +51,32 @@ async function freePort(): Promise<number> {
 }
 
 async function start(
-  guard: MetricsGuard | undefined,
+  auth: MetricsAuthOptions | undefined,
   rest: Partial<MetricsServerOptions> = {},
 ): Promise<HttpServer> {
   const server = await startMetricsServer({
     host,
     port: await freePort(),
     registry: createSharedMetrics().registry,
-    guard,
+    auth,
     ...rest,
   });
   expect.assert(server !== undefined);
   open.push(server);
   // A process of its own makes the certificate, which takes long on a busy machine.
-  const isSelfSigned = guard !== undefined && guard.certificateFolder === undefined;
+  const isSelfSigned = auth !== undefined && auth.certificateFolder === undefined;
   if (isSelfSigned) await vi.waitFor(() => get(server), PATIENCE_MS);
   return server;
 }
 
-function guard(
+function authOptions(
   options: {
     certificateFolder?: string;
     minVersion?: string;
     cipherSuites?: string;
     curvePreferences?: string;
   } = {},
-): MetricsGuard {
+): MetricsAuthOptions {
   const { certificateFolder, minVersion = "", cipherSuites = "", curvePreferences = "" } = options;
   const tls = parseTlsSettings({ minVersion, cipherSuites, curvePreferences });
   expect.assert(tls.kind === "settings");
@@ -182,20 +182,20 @@ test("a self-signed certificate waits for the program's start", async () => {
     host,
     port: await freePort(),
     registry: createSharedMetrics().registry,
-    guard: { ...guard(), selfSignsAfter: started.promise },
+    auth: { ...authOptions(), selfSignsAfter: started.promise },
   });
   expect.assert(late !== undefined);
   open.push(late);
   // In the time that two other certificates take, this one would be done too.
-  await start(guard());
-  await start(guard());
+  await start(authOptions());
+  await start(authOptions());
   await expect(get(late)).rejects.toThrow(/alert|EPROTO|ECONNRESET/i);
   started.resolve();
   await vi.waitFor(() => get(late), PATIENCE_MS);
 });
 
 test("HTTPS serves authorized clients, and tells others the missing permission", async () => {
-  const server = await start(guard());
+  const server = await start(authOptions());
   const allowed = await get(server, { token: "prometheus" });
   expect([allowed.code, allowed.protocol]).toStrictEqual([200, "TLSv1.3"]);
   expect(allowed.body).toMatch(/^metallb_k8s_client_updates_total 0$/m);
@@ -220,7 +220,7 @@ test("HTTPS serves authorized clients, and tells others the missing permission",
 test("handshakes fail until the directory has a certificate", async () => {
   const folder = mkdtempSync(join(tmpdir(), "herald-metrics-"));
   try {
-    const server = await start(guard({ certificateFolder: folder }));
+    const server = await start(authOptions({ certificateFolder: folder }));
     await expect(get(server)).rejects.toThrow();
     const pair = await issueCertificate({ names: ["localhost"], wallMs: clock.wallMs(), days: 1 });
     writeFileSync(join(folder, "tls.crt"), pair.certificatePem);
@@ -233,11 +233,14 @@ test("handshakes fail until the directory has a certificate", async () => {
 });
 
 test("TLS 1.2 is rejected by default, and otherwise uses the configured suites", async () => {
-  const strict = await start(guard());
+  const strict = await start(authOptions());
   await get(strict);
   await expect(get(strict, { maxVersion: "TLSv1.2" })).rejects.toThrow(/protocol version|EPROTO/);
   const chosen = await start(
-    guard({ minVersion: "VersionTLS12", cipherSuites: "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384" }),
+    authOptions({
+      minVersion: "VersionTLS12",
+      cipherSuites: "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+    }),
   );
   const reply = await get(chosen, { maxVersion: "TLSv1.2" });
   expect([reply.protocol, reply.cipher]).toStrictEqual([
@@ -251,7 +254,7 @@ test("TLS 1.2 is rejected by default, and otherwise uses the configured suites",
 });
 
 test("uses the configured curves", async () => {
-  const server = await start(guard({ curvePreferences: "24" }));
+  const server = await start(authOptions({ curvePreferences: "24" }));
   expect((await get(server)).code).toBe(401);
   await expect(get(server, { ecdhCurve: "X25519" })).rejects.toThrow();
   expect((await get(server, { ecdhCurve: "secp384r1" })).code).toBe(401);
@@ -269,7 +272,7 @@ test("serves a certificate from a directory, and rotates it without a restart", 
       writeFileSync(join(folder, "tls.key"), pair.privateKeyPem);
     };
     put(one);
-    const server = await start(guard({ certificateFolder: folder }));
+    const server = await start(authOptions({ certificateFolder: folder }));
     expect((await get(server, { ca: one.certificatePem })).code).toBe(401);
     put(two);
     await clock.advance(10_000);
@@ -286,7 +289,7 @@ test("a port in use gives a clear error, and no certificate is created", async (
     host,
     port: first.port,
     registry: createSharedMetrics().registry,
-    guard: guard(),
+    auth: authOptions(),
   });
   await expect(second).rejects.toThrow(
     `Cannot serve metrics on 127.0.0.1:${first.port}: another process uses the port.`,

@@ -7,7 +7,7 @@ import { FakeClock } from "../runtime/clock-fake.ts";
 import { silentLogger } from "../runtime/log.ts";
 import { makeCertificate } from "./certificate-maker.ts";
 import type { IssuedCertificate } from "./certificates.ts";
-import { followCertificate } from "./serving-certificate.ts";
+import { watchCertificate } from "./serving-certificate.ts";
 
 let folder = "";
 let clock = new FakeClock();
@@ -32,7 +32,7 @@ function follow(source: { folder: string | undefined } = { folder }): Promise<vo
     ...silentLogger,
     error: (_event: string, fields: object = {}) => problems.push(JSON.stringify(fields)),
   };
-  return followCertificate({
+  return watchCertificate({
     clock,
     log,
     ...source,

@@ -28,7 +28,7 @@ export interface ServingCertificateOptions {
 }
 
 /** Provides the certificate, and reloads it after each rotation. Never rejects. */
-export async function followCertificate({
+export async function watchCertificate({
   clock,
   log,
   folder,

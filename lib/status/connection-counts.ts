@@ -14,7 +14,7 @@ export interface ConnectionCounts {
 const NOISE = 0.25;
 
 /** The share of the connections that worked, from 0 to 1. */
-export function shareOf({ attempts, connected }: ConnectionCounts): number {
+export function connectedShareOf({ attempts, connected }: ConnectionCounts): number {
   return attempts === 0 ? 0 : connected / attempts;
 }
 

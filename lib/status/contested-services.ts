@@ -8,24 +8,24 @@ import type { Fault } from "./network-faults.ts";
 /** Name of the controller's ConfigurationState. */
 export const CONTROLLER_STATE = "controller";
 /** Most entries. One cause affects all Services, so a few are enough to find it. */
-export const MAX_CONTESTED = 100;
+export const MAX_CONTESTED_SERVICES = 100;
 /** The controller corrects a contested Service, and renews its entry, at least this often (ms). */
-export const LONGEST_CONTEST_PAUSE_MS = 40_000;
+export const MAX_REWRITE_INTERVAL_MS = 40_000;
 /** An entry counts for this long (milliseconds). */
-export const CONTESTED_MS = LONGEST_CONTEST_PAUSE_MS + 10_000;
+export const CONTESTED_ENTRY_TTL_MS = MAX_REWRITE_INTERVAL_MS + 10_000;
 
 /** What the other program overwrites: the addresses, or only an annotation or a condition. */
-export type Contest = "StatusContested" | "MetadataContested";
+export type OverwriteReason = "StatusContested" | "MetadataContested";
 
 export interface ContestedService {
   /** "namespace/name". */
   readonly service: string;
-  readonly reason: Contest;
+  readonly reason: OverwriteReason;
   /** When the controller last noticed an overwrite (RFC 3339). */
   readonly at: string;
 }
 
-export const CONTESTS: Readonly<Record<Contest, Fault>> = {
+export const OVERWRITE_FAULTS: Readonly<Record<OverwriteReason, Fault>> = {
   StatusContested: {
     reason: "StatusContested",
     message:

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { CustomResource } from "../kube/objects.ts";
-import { leaderAmong, missedByReports } from "./leader.ts";
+import { leaderAmong, unreachableReportCounterOf } from "./leader.ts";
 import type { SpeakerStatus } from "./speaker-status.ts";
 
 const EARLY = "2026-01-01T00:00:00Z";
@@ -34,12 +34,15 @@ test.each([silent, blocked])("the node that the others reach wins over a later o
     report("node2", misses("node1")),
     report("node3", misses("node1")),
   ];
-  expect(leaderAmong(STATUSES, missedByReports(reports, READY))?.node).toBe("node2");
+  expect(leaderAmong(STATUSES, unreachableReportCounterOf(reports, READY))?.node).toBe("node2");
 });
 
 test("the reports of a speaker that isn't ready don't count", () => {
-  const missedBy = missedByReports([report("node4", silent("node1"))], READY);
-  expect(leaderAmong(STATUSES, missedBy)?.node).toBe("node1");
+  const countUnreachableReports = unreachableReportCounterOf(
+    [report("node4", silent("node1"))],
+    READY,
+  );
+  expect(leaderAmong(STATUSES, countUnreachableReports)?.node).toBe("node1");
 });
 
 test("all readers choose the same of two leaders of the same second", () => {

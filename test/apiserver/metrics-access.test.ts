@@ -104,7 +104,7 @@ describe.skipIf(missing)(
       assert.equal(tls.kind, "settings");
       const free = await startHealthServer({ host, port: 0, liveness: {}, readiness: {} });
       await free.close();
-      const guard = {
+      const auth = {
         client,
         clock: systemClock,
         log: silentLogger,
@@ -116,7 +116,7 @@ describe.skipIf(missing)(
         host,
         port: free.port,
         registry: createSharedMetrics().registry,
-        guard,
+        auth,
       });
       assert.ok(metrics !== undefined);
       closers.push(

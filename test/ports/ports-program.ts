@@ -75,11 +75,11 @@ const PORTS = {
     const parsed = parseTlsSettings({ minVersion: "", cipherSuites: "", curvePreferences: "" });
     if (parsed.kind === "error") throw new Error(parsed.message);
     const tls = parsed.settings;
-    const guard = { client: reviewer, clock, log, tls, certificateFolder: undefined, names: [] };
+    const auth = { client: reviewer, clock, log, tls, certificateFolder: undefined, names: [] };
     const free = await startHealthServer({ host, port: 0, liveness: {}, readiness: {} });
     await free.close();
     const { port } = free;
-    await startMetricsServer({ host, port, registry: createSharedMetrics().registry, guard });
+    await startMetricsServer({ host, port, registry: createSharedMetrics().registry, auth });
     const work = { path: "/metrics", tokenPrefix: TOKEN_PREFIX, expected: "# TYPE" };
     return { host, port, tls: true, route: "GET /metrics", work };
   },

@@ -5,7 +5,7 @@ import {
   wasMarkedReadyAgain,
 } from "../../controller/down-nodes/pod-readiness.ts";
 import { originOf } from "../../controller/reconcile/assignment-condition.ts";
-import { formerPool } from "../../lib/config/annotations.ts";
+import { allocatedFromPoolOf } from "../../lib/config/annotations.ts";
 import { VALID } from "../../lib/config/check-each.ts";
 import { wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 import type { CustomResource, Pod, Service } from "../../lib/kube/objects.ts";
@@ -141,7 +141,7 @@ test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
 
 test("recognizes the addresses that 0.1.0 has assigned", () => {
   expect(originOf(newService)).toBe("assigned");
-  expect(formerPool(newService.metadata)).toBe("main");
+  expect(allocatedFromPoolOf(newService.metadata)).toBe("main");
   expect(wasNeverAnnounced(newService.status?.conditions)).toBe(true);
 });
 

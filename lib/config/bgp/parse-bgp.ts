@@ -51,7 +51,7 @@ export interface BgpConfig {
  * Leaves out the peers and advertisements that select other nodes, so that their errors don't
  * affect this node.
  */
-export function ofNode(resources: BgpResources, labels: Labels): BgpResources {
+export function resourcesForNode(resources: BgpResources, labels: Labels): BgpResources {
   const concerns = ({ metadata: { name }, spec }: CustomResource): boolean => {
     const errors = new FieldErrors({ kind: "", name });
     const field = readSpec({ spec }, errors);
@@ -116,7 +116,7 @@ function checkCommunities(objects: readonly CustomResource[]): CheckResult<Commu
     kind: "Community",
     objects,
     read: readCommunity,
-    fit: (names, errors, others) => {
+    resolveConflicts: (names, errors, others) => {
       const isTaken = (name: string): boolean => others.some((other) => other.has(name));
       for (const name of [...names.keys()].filter(isTaken)) {
         errors.addConflict(
@@ -146,8 +146,8 @@ function checkAdvertisements(
     objects: resources.advertisements ?? [],
     previous: new Map(previous?.advertisements.map((each) => [each.name, each])),
     read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
-    claims: (own) => ({ ...own, communities: [], weightByPods: false }),
-    fit: (advertisement, errors, others) => {
+    conflictKey: (own) => ({ ...own, communities: [], weightByPods: false }),
+    resolveConflicts: (advertisement, errors, others) => {
       checkAggregates(advertisement, errors, pools);
       const own = withDeletedPools(advertisement, previous?.advertisements, resources.pools);
       return unlessConflicting(own, errors, { others, shareANode, pools });
@@ -177,8 +177,8 @@ function checkPeers(
     objects: resources.peers ?? [],
     previous: previous?.peers,
     read: readBgpPeer,
-    claims: (peer) => [sessionOf(peer), peer.nodeSelectors],
-    fit: (peer, errors, others) => {
+    conflictKey: (peer) => [sessionKeyOf(peer), peer.nodeSelectors],
+    resolveConflicts: (peer, errors, others) => {
       const { bfdProfile } = peer;
       const lacksProfile = bfdProfile !== undefined && isUnknownProfile(bfdProfile);
       if (lacksProfile) {
@@ -193,11 +193,11 @@ function checkPeers(
   });
 }
 
-/** The results of `sessionOf`. Each peer is compared with all others, for each admission review. */
+/** The results of `sessionKeyOf`. Each peer is compared with all others, for each admission review. */
 const sessions = new WeakMap<BgpPeer, string>();
 
 /** A text that is equal for two peers if they describe the same session. */
-function sessionOf(peer: BgpPeer): string {
+function sessionKeyOf(peer: BgpPeer): string {
   const known = sessions.get(peer);
   if (known !== undefined) return known;
   const { endpoint, port, vrf, sourceAddress } = peer;
@@ -219,7 +219,8 @@ function unlessDuplicate(
 ): BgpPeer | undefined {
   const duplicate = others.find(
     (other) =>
-      sessionOf(other) === sessionOf(peer) && shareANode(other.nodeSelectors, peer.nodeSelectors),
+      sessionKeyOf(other) === sessionKeyOf(peer) &&
+      shareANode(other.nodeSelectors, peer.nodeSelectors),
   );
   if (duplicate === undefined) return peer;
   const { kind } = peer.endpoint;
@@ -259,7 +260,7 @@ function unlessConflicting(
         ranges.some(({ family }) => own.aggregationLength[family] === aggregationLength[family]),
     );
   const before = errors.list.length;
-  const rivals = others.filter(
+  const overlapping = others.filter(
     (other) =>
       other.serviceSelectors.length === 0 &&
       overlap(own.peers, other.peers) &&
@@ -267,12 +268,12 @@ function unlessConflicting(
       shared(other),
   );
   for (const field of ["localPref", "asPathPrepend"] as const) {
-    const rival = rivals.find((other) => other[field] !== own[field]);
-    if (rival !== undefined) {
+    const conflicting = overlapping.find((other) => other[field] !== own[field]);
+    if (conflicting !== undefined) {
       errors.addConflict(
         `spec.${field}`,
         `invalid ${ONE_PER_PREFIX[field]} ${own[field]}: BGPAdvertisement ` +
-          `${JSON.stringify(rival.name)} gives ${rival[field]} to the same prefixes, ` +
+          `${JSON.stringify(conflicting.name)} gives ${conflicting[field]} to the same prefixes, ` +
           "peers and nodes",
       );
     }

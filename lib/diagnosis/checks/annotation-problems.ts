@@ -1,6 +1,10 @@
 /** Requests of Services that have no effect, because they are misspelled or misplaced. */
 
-import { ANNOTATIONS_READ, PREFERRED_NODE, unknownAnnotation } from "../../config/annotations.ts";
+import {
+  ANNOTATIONS_READ,
+  PREFERRED_NODE,
+  unknownAnnotationWarning,
+} from "../../config/annotations.ts";
 import { namespacedNameOf, type ObjectMeta } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import type { Explanation } from "../explanation.ts";
@@ -26,7 +30,7 @@ export function annotationProblems({ snapshot: { services, nodes } }: ClusterVie
 
 function* mistakesIn(metadata: ObjectMeta, nodes: ReadonlySet<string>): Iterable<Explanation> {
   const { annotations = {}, labels = {} } = metadata;
-  const unknown = unknownAnnotation(metadata);
+  const unknown = unknownAnnotationWarning(metadata);
   if (unknown !== undefined) {
     const nextStep = `Correct the name of the annotation. ${MAY_MOVE}`;
     yield { reason: "UnknownAnnotation", message: unknown, nextStep };

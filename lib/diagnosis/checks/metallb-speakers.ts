@@ -5,7 +5,7 @@
 import { isMetalLbController, isMetalLbSpeaker } from "../../kube/metallb-pods.ts";
 import type { Pod } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
-import { isReady, podsOf } from "../../status/herald-pods.ts";
+import { isReady, heraldPodsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
 
 /**
@@ -40,7 +40,7 @@ export function metalLbSpeakersProblem(
         "To switch in either direction, follow docs/guides/migrate-from-metallb.md.",
     };
   }
-  const ours = podsOf(pods, "speaker").filter(isReady);
+  const ours = heraldPodsOf(pods, "speaker").filter(isReady);
   const replaced = new Set(ours.map(({ spec }) => spec?.nodeName));
   const isNeeded = theirs.some((pod) => isReady(pod) && !replaced.has(pod.spec?.nodeName));
   if (isNeeded || ours.length === 0) {

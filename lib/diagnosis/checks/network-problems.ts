@@ -2,13 +2,13 @@
 import { splitKey } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import {
-  CONTESTED_MS,
+  CONTESTED_ENTRY_TTL_MS,
   type ContestedService,
-  CONTESTS,
+  OVERWRITE_FAULTS,
   CONTROLLER_STATE,
 } from "../../status/contested-services.ts";
-import { describeFirewallProblem } from "../../status/firewall-problems.ts";
 import { describeUnreachable } from "../../status/network-faults.ts";
+import { describeNftablesProblem } from "../../status/nftables-problems.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -24,7 +24,7 @@ function reportedBySpeakers({ cluster: { reports } }: ClusterView): Problem[] {
   );
   return worstFirst.flatMap(([name, status]) => {
     const { unreachableNodes: others = [], hasOtherKey = false, firewallProblems = [] } = status;
-    const faults = firewallProblems.map((problem) => describeFirewallProblem(name, problem));
+    const faults = firewallProblems.map((problem) => describeNftablesProblem(name, problem));
     if (others.length > 0) faults.unshift(describeUnreachable(name, others, hasOtherKey));
     const subject = { kind: "Node", name };
     return faults.map((fault): Problem => ({ severity: "warning", subject, ...fault }));
@@ -38,7 +38,7 @@ function overwrittenServices({ snapshot, services }: ClusterView): Problem[] {
   // The CRD's schema guarantees the shape.
   const overwritten = (fieldsOf(state?.status)["contestedServices"] ?? []) as ContestedService[];
   return overwritten
-    .filter(({ at }) => Date.parse(snapshot.at) - Date.parse(at) <= CONTESTED_MS)
+    .filter(({ at }) => Date.parse(snapshot.at) - Date.parse(at) <= CONTESTED_ENTRY_TTL_MS)
     .filter(({ service }) => services.has(service))
     .map(aboutOverwrittenService);
 }
@@ -48,7 +48,7 @@ function aboutOverwrittenService({ service: key, reason }: ContestedService): Pr
   return {
     severity: reason === "StatusContested" ? "error" : "warning",
     subject: { kind: "Service", namespace, name },
-    ...CONTESTS[reason],
+    ...OVERWRITE_FAULTS[reason],
     command: shell`kubectl get service ${name} --namespace ${namespace}
       --output yaml --show-managed-fields`,
   };

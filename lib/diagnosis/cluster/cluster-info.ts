@@ -4,10 +4,14 @@ import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
 import type { Config } from "../../config/config.ts";
 import { type CustomResource, keyOf, type Service } from "../../kube/objects.ts";
 import { localSharersByIp } from "../../placement/bgp-routes.ts";
-import { Coverage, type NodeInfo, type ServiceInfo } from "../../placement/eligibility.ts";
+import {
+  AdvertisementCoverage,
+  type NodeInfo,
+  type ServiceInfo,
+} from "../../placement/eligibility.ts";
 import type { ExternalIpUser } from "../../placement/external-ips.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
-import type { Speakers } from "../../status/herald-pods.ts";
+import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { type RouteStatus, routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
 import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
 
@@ -23,7 +27,7 @@ export interface ClusterParts {
   /** The controller doesn't watch BGPPeers, so its `bgp` has none. */
   readonly arePeersUnknown?: true;
   readonly sessions: readonly SessionStatus[];
-  readonly speakers: Speakers;
+  readonly speakers: SpeakerSummary;
   readonly speakerStatuses: readonly CustomResource[];
   /** By IP. */
   readonly externalIpUsers: ReadonlyMap<string, readonly ExternalIpUser[]>;
@@ -50,7 +54,7 @@ export function localSharersOf(
 export class ClusterInfo {
   readonly parts: ClusterParts;
   /** The speakers use the same class to decide which nodes are eligible. */
-  readonly coverage: Coverage;
+  readonly coverage: AdvertisementCoverage;
   readonly reports: SpeakerReports;
   readonly #sessions: ReadonlyMap<string, readonly SessionStatus[]>;
 
@@ -59,7 +63,7 @@ export class ClusterInfo {
     this.reports = speakerReportsOf(parts.speakerStatuses, parts.speakers, parts.notReady);
     this.#sessions = Map.groupBy(parts.sessions, ({ node }) => node);
     // The candidates are the same on every node, so the diagnosis needs no node name.
-    this.coverage = new Coverage(parts.config, parts.nodes, {
+    this.coverage = new AdvertisementCoverage(parts.config, parts.nodes, {
       ...parts.speakers.settings,
       node: "",
     });

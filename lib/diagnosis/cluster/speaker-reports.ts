@@ -1,7 +1,7 @@
 /** The faults that speakers report in their SpeakerStatuses, indexed. */
 import { compareText } from "../../compare-text.ts";
 import type { CustomResource } from "../../kube/objects.ts";
-import type { Speakers } from "../../status/herald-pods.ts";
+import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import {
   type AddressConflict,
   type DrainingVip,
@@ -24,7 +24,7 @@ export interface SpeakerReports {
 
 export function speakerReportsOf(
   objects: readonly CustomResource[],
-  speakers: Speakers,
+  speakers: SpeakerSummary,
   notReady: ReadonlySet<string>,
 ): SpeakerReports {
   // A node without power can't take its reports back, so the reports of failed nodes are ignored.

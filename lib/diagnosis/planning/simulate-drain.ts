@@ -41,12 +41,13 @@ export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[]
         : electedNode({ group, candidates: row.candidates }, now.cluster, node);
     const successor = row?.candidates.find((candidate) => candidate.node === to);
     const own = row?.candidates.find((candidate) => candidate.node === node);
-    const isOutranked = successor !== undefined && (successor.tier ?? 0) < (own?.tier ?? 0);
+    const isOutranked =
+      successor !== undefined && (successor.sharedIpPenalty ?? 0) < (own?.sharedIpPenalty ?? 0);
     const leaves = own === undefined || isOutranked;
     const before = now.table.row(group)?.candidates.find((candidate) => candidate.node === to);
     const isSuccessorWorse =
       successor === undefined ||
-      before?.tier !== undefined ||
+      before?.sharedIpPenalty !== undefined ||
       successor.isCordoned === true ||
       (successor.isLastResort === true && own?.isLastResort !== true);
     const atCordon = connectionDraining && !isSuccessorWorse;

@@ -6,7 +6,7 @@ import {
   isUsableForLayer2,
   type NodeInfo,
   type ServiceInfo,
-  type Serving,
+  type ServingEndpoints,
 } from "../../placement/eligibility.ts";
 import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
@@ -21,10 +21,10 @@ type Advertisements = readonly { readonly nodeSelectors: readonly LabelSelector[
 
 export interface NodeCriteria {
   readonly service: Pick<ServiceInfo, "localTraffic">;
-  readonly serving: Serving;
+  readonly serving: ServingEndpoints;
   /** The advertisements that include the Service. */
   readonly advertisements: { readonly layer2: Advertisements; readonly bgp: Advertisements };
-  /** The options of the `Coverage`. */
+  /** The options of the `AdvertisementCoverage`. */
   readonly settings: ExclusionOptions;
 }
 

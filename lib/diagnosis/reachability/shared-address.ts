@@ -1,6 +1,6 @@
 /** A Service with the policy Local whose shared IP has followed the pods of other Services. */
 
-import { tiersOf } from "../../placement/tiers.ts";
+import { sharedIpPenaltiesOf } from "../../placement/shared-ip-penalty.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { listOf } from "../wording.ts";
 import { sentRoutes } from "./bgp.ts";
@@ -19,7 +19,8 @@ export function explainSharedAddress(
       { ip, nodes: preferredByRouters(ip, cluster) },
     ])
     .filter(({ nodes }) => nodes.length > 0);
-  const hasPod = (node: string): boolean => serving.nodes.has(node) || serving.ending.has(node);
+  const hasPod = (node: string): boolean =>
+    serving.nodes.has(node) || serving.terminating.has(node);
   const failing = paths.filter(({ nodes }) => !nodes.some(hasPod));
   const [first] = failing;
   if (first === undefined) return undefined;
@@ -45,10 +46,12 @@ function preferredByRouters(ip: string | undefined, cluster: ClusterInfo): strin
   const sharers = (localSharers.get(ip ?? "") ?? []).map(({ info, routes }) => {
     const senders = sentRoutes(routes, [ip], cluster).map(({ node }) => node);
     return {
-      seniority: info.seniority,
+      creationOrderKey: info.creationOrderKey,
       nodes: new Set(senders.filter((node) => !notReady.has(node))),
     };
   });
   const all = sharers.flatMap(({ nodes }) => [...nodes]);
-  return [...tiersOf(all, sharers)].filter(([, tier]) => tier === 0).map(([node]) => node);
+  return [...sharedIpPenaltiesOf(all, sharers)]
+    .filter(([, sharedIpPenalty]) => sharedIpPenalty === 0)
+    .map(([node]) => node);
 }

@@ -1,7 +1,7 @@
 /** Routes over a node that is down, which a router keeps until its hold timer expires. */
 import { type BgpPeer, describePeer } from "../../config/bgp/bgp-peer.ts";
 import type { DownNodes } from "../../status/down-nodes.ts";
-import { podsOf } from "../../status/herald-pods.ts";
+import { heraldPodsOf } from "../../status/herald-pods.ts";
 import { routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
 import type { ClusterParts } from "../cluster/cluster-info.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
@@ -68,7 +68,7 @@ function holdTimeOf(peer: BgpPeer, sessions: readonly SessionStatus[]): number |
 
 /** In a graceful shutdown, the speaker ends its sessions, and the kubelet reports its end. */
 function nodesWithStoppedSpeaker({ pods }: Snapshot): ReadonlySet<string | undefined> {
-  const stopped = podsOf(pods, "speaker").filter(({ status }) =>
+  const stopped = heraldPodsOf(pods, "speaker").filter(({ status }) =>
     status?.containerStatuses?.some(({ state }) => state?.terminated !== undefined),
   );
   return new Set(stopped.map(({ spec }) => spec?.nodeName));

@@ -1,8 +1,8 @@
 /** What a node does for Herald, and whether it may do more. */
 import { nonEmpty } from "../../non-empty.ts";
-import type { Serving } from "../../placement/eligibility.ts";
+import type { ServingEndpoints } from "../../placement/eligibility.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
-import type { Speakers } from "../../status/herald-pods.ts";
+import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { describeIneligibility } from "../reachability/ineligible-nodes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
@@ -21,7 +21,7 @@ export interface NodeReport {
   readonly obstacle?: string;
 }
 
-const ANYWHERE: Serving = { any: true, nodes: new Map(), ending: new Map() };
+const ANYWHERE: ServingEndpoints = { any: true, nodes: new Map(), terminating: new Map() };
 
 export function nodeReports(view: ClusterView): NodeReport[] {
   const { snapshot, services, downNodes } = view;
@@ -64,7 +64,7 @@ export function nodeReports(view: ClusterView): NodeReport[] {
   });
 }
 
-function speakerStateOf(node: string, { ready, all }: Speakers): NodeReport["speaker"] {
+function speakerStateOf(node: string, { ready, all }: SpeakerSummary): NodeReport["speaker"] {
   if (ready.has(node)) return "ready";
   return all.has(node) ? "notReady" : "missing";
 }

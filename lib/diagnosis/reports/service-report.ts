@@ -2,7 +2,7 @@
 import { IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
 import { ADDRESS_ASSIGNED } from "../../config/service-conditions.ts";
 import type { Condition, Service } from "../../kube/objects.ts";
-import { listPods } from "../../status/herald-pods.ts";
+import { listPodsCommand } from "../../status/herald-pods.ts";
 import { describeLeaderReason } from "../../status/leader-reasons.ts";
 import type { LeaderStatus } from "../../status/parse-statuses.ts";
 import { reportAbout } from "../cluster/speaker-reports.ts";
@@ -177,7 +177,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
     reason: "NotAssignedYet",
     message: "Herald hasn't processed this Service yet.",
     nextStep: "If this takes more than 10 seconds, check the controller pods.",
-    command: listPods(cluster.parts, "controller"),
+    command: listPodsCommand(cluster.parts, "controller"),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import { isNotReady } from "../../placement/object-info.ts";
 import { shell, type ShellCommand } from "../../shell-command.ts";
-import { isReady, podsOf } from "../../status/herald-pods.ts";
+import { isReady, heraldPodsOf } from "../../status/herald-pods.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 
 export interface SingleNodeControllers {
@@ -20,7 +20,7 @@ export function singleNodeControllersOf({
   nodes,
   pods,
 }: Snapshot): SingleNodeControllers | undefined {
-  const [first, ...others] = podsOf(pods, "controller").filter(isReady);
+  const [first, ...others] = heraldPodsOf(pods, "controller").filter(isReady);
   const node = first?.spec?.nodeName;
   if (first === undefined || node === undefined || others.length === 0) return undefined;
   if (others.some(({ spec }) => spec?.nodeName !== node)) return undefined;

@@ -3,7 +3,7 @@
  * problems.
  */
 import { compareText } from "../../compare-text.ts";
-import { servingOf } from "../../placement/eligibility.ts";
+import { servingEndpointsOf } from "../../placement/eligibility.ts";
 import { endpointInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
@@ -30,7 +30,7 @@ export function singleNodeServicesOf({ snapshot, services }: ClusterView): Singl
   if (snapshot.nodes.length < 2) return [];
   return [...Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice)]
     .flatMap(([service, slices]) => {
-      const [node, ...others] = servingOf(slices.flatMap(endpointInfo)).nodes.keys();
+      const [node, ...others] = servingEndpointsOf(slices.flatMap(endpointInfo)).nodes.keys();
       if (service === undefined || node === undefined || others.length > 0) return [];
       return { service, node, hasVip: services.has(service) };
     })

@@ -4,7 +4,7 @@
  */
 
 import { serviceKeyOfSlice } from "../../placement/object-info.ts";
-import { podsOf } from "../../status/herald-pods.ts";
+import { heraldPodsOf } from "../../status/herald-pods.ts";
 import { isError, type Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
@@ -87,7 +87,7 @@ function causeFinder(
     subject: { kind, namespace, name },
   }: Problem): (string | undefined)[] => {
     if (reason === "NoController") {
-      return podsOf(view.snapshot.pods, "controller").map(({ spec }) => spec?.nodeName);
+      return heraldPodsOf(view.snapshot.pods, "controller").map(({ spec }) => spec?.nodeName);
     }
     const own = kind === "Service" ? (slices.get(`${namespace}/${name}`) ?? []) : [];
     return own.flatMap(({ endpoints }) => endpoints ?? []).map(({ nodeName }) => nodeName);

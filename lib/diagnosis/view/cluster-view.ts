@@ -16,8 +16,8 @@ import {
   reportsOf,
   unreachableNodesOf,
 } from "../../status/down-nodes.ts";
-import { speakersOf } from "../../status/herald-pods.ts";
-import { leaderAmong, missedByReports } from "../../status/leader.ts";
+import { speakerSummaryOf } from "../../status/herald-pods.ts";
+import { leaderAmong, unreachableReportCounterOf } from "../../status/leader.ts";
 import {
   leaderStatus,
   type LeaderStatus,
@@ -129,7 +129,7 @@ function livenessOf(
 ): Pick<ClusterParts, "speakers" | "notReady"> &
   Pick<ClusterView, "downNodes" | "unreachableNodes"> {
   const controller = controllerSettingsOf(snapshot.configurationStates);
-  const speakers = speakersOf(snapshot.pods, snapshot.speakerStatuses, controller);
+  const speakers = speakerSummaryOf(snapshot.pods, snapshot.speakerStatuses, controller);
   const withLiveKubelet = reportsWithLiveKubeletOf(snapshot.configurationStates);
   const reports = reportsOf(snapshot.speakerStatuses, withLiveKubelet);
   const voted = downNodesOf(reports, speakers.ready);
@@ -154,16 +154,18 @@ function leaderStatusesOf(
   nodes: Pick<ClusterParts, "speakers" | "notReady">,
 ): ReadonlyMap<string, LeaderStatus> {
   const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
-  const missedBy = missedByReports(speakerStatuses, nodes.speakers.ready);
+  const countUnreachableReports = unreachableReportCounterOf(speakerStatuses, nodes.speakers.ready);
   const counts = ({ node, service }: LeaderStatus): boolean => {
-    if (keepsVips(node, nodes, missedBy)) return true;
+    if (keepsVips(node, nodes, countUnreachableReports)) return true;
     if (!mayBeProxied(node, nodes)) return false;
     const object = servicesByKey.get(service);
     return object === undefined || isAnnouncedPerController(object, pods);
   };
   const statuses = l2Statuses.map(leaderStatus).filter(counts);
   const byService = Map.groupBy(statuses, ({ service }) => service);
-  const leaders = [...byService.values()].flatMap((each) => leaderAmong(each, missedBy) ?? []);
+  const leaders = [...byService.values()].flatMap(
+    (each) => leaderAmong(each, countUnreachableReports) ?? [],
+  );
   return new Map(leaders.map((status) => [status.service, status]));
 }
 

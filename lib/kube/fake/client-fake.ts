@@ -180,7 +180,7 @@ export class FakeKubeClient implements KubeClient {
   ): AsyncGenerator<WatchEvent<T>> {
     await this.#enter({ verb: "watch", plural: type.plural });
     const { transform } = options;
-    for await (const event of this.#watches.follow(typeKey(type), options)) {
+    for await (const event of this.#watches.events(typeKey(type), options)) {
       if (event.type === "BOOKMARK") {
         yield event;
       } else {

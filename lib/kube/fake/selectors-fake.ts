@@ -15,24 +15,24 @@ export function matchesList(object: KubeObject, options: ListOptions): boolean {
 
 /** `a=b`, `a==b`, `a!=b`, `a`, `!a`, `a in (b,c)`, `a notin (b,c)`, joined by commas. */
 function matchesLabels(labels: Readonly<Record<string, string>>, selector: string): boolean {
-  return terms(selector).every((term) => {
+  return requirements(selector).every((requirement) => {
     const [, setKey = "", setOperator, values = ""] =
-      /^(\S+)\s+(in|notin)\s*\((.*)\)$/.exec(term) ?? [];
+      /^(\S+)\s+(in|notin)\s*\((.*)\)$/.exec(requirement) ?? [];
     if (setOperator !== undefined) {
       return (
         values.split(",").some((each) => labels[setKey] === each.trim()) === (setOperator === "in")
       );
     }
-    const [, key = "", operator, value = ""] = /^([^=!]+)(==|!=|=)(.*)$/.exec(term) ?? [];
+    const [, key = "", operator, value = ""] = /^([^=!]+)(==|!=|=)(.*)$/.exec(requirement) ?? [];
     if (operator !== undefined) return (labels[key] === value) === (operator !== "!=");
-    return term.startsWith("!") ? !(term.slice(1) in labels) : term in labels;
+    return requirement.startsWith("!") ? !(requirement.slice(1) in labels) : requirement in labels;
   });
 }
 
 /** `metadata.name=x` and other paths with `=` or `!=`. */
 function matchesFields(object: KubeObject, selector: string): boolean {
-  return terms(selector).every((term) => {
-    const [, path = "", operator, wanted = ""] = /^([^=!]+)(==|!=|=)(.*)$/.exec(term) ?? [];
+  return requirements(selector).every((requirement) => {
+    const [, path = "", operator, wanted = ""] = /^([^=!]+)(==|!=|=)(.*)$/.exec(requirement) ?? [];
     let value: unknown = object;
     for (const step of path.split(".")) {
       value = typeof value === "object" && value !== null ? Reflect.get(value, step) : undefined;
@@ -41,9 +41,9 @@ function matchesFields(object: KubeObject, selector: string): boolean {
   });
 }
 
-function terms(selector: string): string[] {
+function requirements(selector: string): string[] {
   return selector
     .split(/,(?![^(]*\))/)
-    .map((term) => term.trim())
-    .filter((term) => term !== "");
+    .map((requirement) => requirement.trim())
+    .filter((requirement) => requirement !== "");
 }

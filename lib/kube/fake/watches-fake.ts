@@ -85,7 +85,7 @@ export class FakeWatches {
    *
    * @throws KubeError 410
    */
-  async *follow(typeKey: string, options: WatchOptions): AsyncGenerator<WatchEvent<KubeObject>> {
+  async *events(typeKey: string, options: WatchOptions): AsyncGenerator<WatchEvent<KubeObject>> {
     const from = Number(options.resourceVersion);
     if (Number.isNaN(from)) {
       throw new KubeError({

@@ -1,14 +1,14 @@
-/** Opens a channel, with HTTP/2 if the server offers it. */
+/** Opens a connection, with HTTP/2 if the server offers it. */
 import { once } from "node:events";
 import net, { type Socket } from "node:net";
 import tls from "node:tls";
-import type { Channel } from "./channel.ts";
-import { Http1Channel } from "./http1-channel.ts";
-import { Http2Channel } from "./http2-channel.ts";
-import { addressOf, type Target } from "./target.ts";
+import type { Connection } from "./connection.ts";
+import { Http1ConnectionPool } from "./http1-connection-pool.ts";
+import { Http2Connection } from "./http2-connection.ts";
+import { addressOf, type DialTarget } from "./target.ts";
 
 export interface DialOptions {
-  /** Ends the attempt. Has no effect on the channel afterwards. */
+  /** Ends the attempt. Has no effect on the connection afterwards. */
   readonly signal: AbortSignal;
   /** Called when the TCP handshake is complete. */
   readonly onConnected: () => void;
@@ -19,22 +19,22 @@ export interface DialOptions {
  *
  * @throws Error when the connection is refused, or the certificate isn't trusted
  */
-export async function dial(target: Target, options: DialOptions): Promise<Channel> {
+export async function dial(target: DialTarget, options: DialOptions): Promise<Connection> {
   if (target.proxyAgent !== undefined) {
     // The agent connects with each request.
     options.onConnected();
-    return new Http1Channel(target);
+    return new Http1ConnectionPool(target);
   }
   try {
     return await open(target, options);
   } catch (error) {
-    const [secureContext, ...namesakes] = target.namesakes;
+    const [secureContext, ...sameNameCas] = target.sameNameCas;
     if (secureContext === undefined || !mayBeWrongCa(error)) throw error;
-    return dial({ ...target, tls: { ...target.tls, secureContext }, namesakes }, options);
+    return dial({ ...target, tls: { ...target.tls, secureContext }, sameNameCas }, options);
   }
 }
 
-async function open(target: Target, { signal, onConnected }: DialOptions): Promise<Channel> {
+async function open(target: DialTarget, { signal, onConnected }: DialOptions): Promise<Connection> {
   signal.throwIfAborted();
   const address = addressOf(target.server);
   const isPlain = target.server.protocol === "http:";
@@ -48,8 +48,8 @@ async function open(target: Target, { signal, onConnected }: DialOptions): Promi
   try {
     await once(socket, isPlain ? "connect" : "secureConnect", { signal });
     const isHttp2 = socket instanceof tls.TLSSocket && socket.alpnProtocol === "h2";
-    if (!isHttp2) return new Http1Channel(target, socket);
-    return await Http2Channel.open(target.server, socket, signal);
+    if (!isHttp2) return new Http1ConnectionPool(target, socket);
+    return await Http2Connection.open(target.server, socket, signal);
   } catch (error) {
     socket.destroy();
     throw error;

@@ -1,4 +1,4 @@
-/** The Kubernetes API client: six verbs and a probe, as JSON over `http-connection.ts`. */
+/** The Kubernetes API client: six verbs and a probe, as JSON over `http-transport.ts`. */
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { messageOf } from "../../error-message.ts";
 import { nonEmpty } from "../../non-empty.ts";
@@ -15,14 +15,14 @@ import {
 } from "../client.ts";
 import { apiVersionOf, type KubeObject, type ResourceType } from "../objects.ts";
 import {
-  HttpConnection,
-  type HttpConnectionOptions,
+  HttpTransport,
+  type HttpTransportOptions,
   MAX_RESPONSE_LENGTH,
   statusError,
   toKubeError,
   type HttpRequest,
   type HttpResponse,
-} from "./http-connection.ts";
+} from "./http-transport.ts";
 import { RequestLimiter } from "./request-limiter.ts";
 
 export interface KubeConfigSource {
@@ -30,7 +30,7 @@ export interface KubeConfigSource {
   readonly context?: string | undefined;
 }
 
-export interface KubeClientOptions extends HttpConnectionOptions {
+export interface KubeClientOptions extends HttpTransportOptions {
   readonly random?: Random;
   /** For everything but watches; 10,000 by default. */
   readonly requestTimeoutMs?: number;
@@ -66,7 +66,7 @@ const PAGE_SIZE = 500;
  * Timeout for the pages of a list after one has failed, as a multiple of the normal timeout. If all
  * speakers gave up early on an overloaded API server, it would never complete a list.
  */
-const PATIENCE = 6;
+const RETRY_TIMEOUT_FACTOR = 6;
 
 /**
  * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this
@@ -92,7 +92,7 @@ export function loadKubeConfig({ file, context }: KubeConfigSource = {}): KubeCo
 
 /** Creates a client, which connects with its first call. */
 export function createKubeClient(options: KubeClientOptions): HttpClient {
-  return new HttpKubeClient(options, new HttpConnection(options));
+  return new HttpKubeClient(options, new HttpTransport(options));
 }
 
 interface WriteRequest {
@@ -112,15 +112,15 @@ interface ListResponse {
 
 class HttpKubeClient implements HttpClient {
   readonly #options: KubeClientOptions;
-  readonly #connection: HttpConnection;
+  readonly #transport: HttpTransport;
   readonly #limiter: RequestLimiter;
   readonly #random: Random;
   readonly #requestTimeoutMs: number;
   readonly #watchIdleMs: number;
 
-  constructor(options: KubeClientOptions, connection: HttpConnection) {
+  constructor(options: KubeClientOptions, transport: HttpTransport) {
     this.#options = options;
-    this.#connection = connection;
+    this.#transport = transport;
     this.#limiter = new RequestLimiter(options.maxInFlight ?? 16);
     this.#random = options.random ?? systemRandom;
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 10_000;
@@ -128,15 +128,15 @@ class HttpKubeClient implements HttpClient {
   }
 
   close(): void {
-    this.#connection.close();
+    this.#transport.close();
   }
 
   fork(options: Pick<KubeClientOptions, "requestTimeoutMs"> = {}): KubeClient {
-    return new HttpKubeClient({ ...this.#options, ...options }, this.#connection);
+    return new HttpKubeClient({ ...this.#options, ...options }, this.#transport);
   }
 
   checkConnection(): void {
-    this.#connection.suspect();
+    this.#transport.checkNow();
   }
 
   get<T extends KubeObject>(
@@ -168,7 +168,7 @@ class HttpKubeClient implements HttpClient {
         const hasNoResponse = isUnanswered(error);
         if (limit === 1 || !hasNoResponse || signal?.aborted === true) throw error;
         limit = 1;
-        timeoutMs = PATIENCE * this.#requestTimeoutMs;
+        timeoutMs = RETRY_TIMEOUT_FACTOR * this.#requestTimeoutMs;
         continue;
       }
       const page = this.#parse<ListResponse>(text);
@@ -198,7 +198,7 @@ class HttpKubeClient implements HttpClient {
     const path = collectionPath(type, options.namespace) + queryOf(query);
     let response: HttpResponse | undefined;
     try {
-      response = await this.#connection.stream({
+      response = await this.#transport.stream({
         method: "GET",
         path,
         isWatch: true,
@@ -234,14 +234,14 @@ class HttpKubeClient implements HttpClient {
           cause: error,
         });
       }
-      throw response?.interruption({ cause: error }) ?? toKubeError(error, this.#connection.server);
+      throw response?.interruption({ cause: error }) ?? toKubeError(error, this.#transport.server);
     }
   }
 
   #closeWhenIdle({ body, isMonitored }: HttpResponse, timeoutSeconds: number): void {
     const idleMs = isMonitored ? (timeoutSeconds + WATCH_GRACE_SECONDS) * 1000 : this.#watchIdleMs;
     body.setTimeout(idleMs, () => {
-      const { server } = this.#connection;
+      const { server } = this.#transport;
       const message = `API server ${server}: a watch was silent for ${idleMs / 1000} s`;
       body.destroy(new KubeError({ code: 0, reason: "Silent", message }));
     });
@@ -297,7 +297,7 @@ class HttpKubeClient implements HttpClient {
   }
 
   probe(timeoutMs: number): Promise<void> {
-    return this.#connection.ping(timeoutMs);
+    return this.#transport.ping(timeoutMs);
   }
 
   #write<R>({
@@ -320,7 +320,7 @@ class HttpKubeClient implements HttpClient {
     request: Omit<HttpRequest, "timeoutMs">,
     timeoutMs = this.#requestTimeoutMs,
   ): Promise<string> {
-    return this.#limiter.run(() => this.#connection.text({ ...request, timeoutMs }));
+    return this.#limiter.run(() => this.#transport.text({ ...request, timeoutMs }));
   }
 
   #parse<R>(text: string): R {
@@ -328,7 +328,7 @@ class HttpKubeClient implements HttpClient {
       // The API server responds with the requested object or list.
       return JSON.parse(text) as R;
     } catch (error) {
-      throw toKubeError(error, this.#connection.server);
+      throw toKubeError(error, this.#transport.server);
     }
   }
 }

@@ -12,7 +12,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../../runtime/clock-fake.ts";
 import { nodes } from "../objects.ts";
 import { createKubeClient, type HttpClient } from "./http-client.ts";
-import { Http2Channel } from "./http2-channel.ts";
+import { Http2Connection } from "./http2-connection.ts";
 
 /** Without key identifiers, as in clusters that are older than Go 1.15. */
 const CERTIFICATES = `
@@ -176,16 +176,16 @@ test("the data of a response counts as a sign of life", async () => {
   const address = { host: url.hostname, port: Number(url.port) };
   const socket = tls.connect({ ...address, rejectUnauthorized: false, ALPNProtocols: ["h2"] });
   await once(socket, "secureConnect");
-  const channel = await Http2Channel.open(url, socket, new AbortController().signal);
-  onTestFinished(() => channel.close());
-  const responding = channel.send({ method: "GET", path: "/" });
+  const connection = await Http2Connection.open(url, socket, new AbortController().signal);
+  onTestFinished(() => connection.close());
+  const responding = connection.send({ method: "GET", path: "/" });
   const stream = await opened.promise;
   stream.respond();
   const { body } = await responding;
-  const before = channel.received;
+  const before = connection.received;
   stream.write("x");
   await once(body, "data");
-  expect(channel.received).toBeGreaterThan(before);
+  expect(connection.received).toBeGreaterThan(before);
 });
 
 test("a response that is larger than the flow control windows arrives whole", async () => {

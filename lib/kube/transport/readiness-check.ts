@@ -5,9 +5,9 @@
  */
 import type { Clock } from "../../runtime/clock.ts";
 import type { Logger } from "../../runtime/log.ts";
-import type { Channel } from "./channel.ts";
+import type { Connection } from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
-import { patientTimer } from "./patient-timer.ts";
+import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 
 /** Longest time between two checks (milliseconds). That's 1,920 requests a day. */
 const POLL_MS = 45_000;
@@ -18,44 +18,44 @@ const BACKOFF_SHARE = 1 / 4;
 /** Time for one server to answer (milliseconds). An API server gives etcd 2 s. */
 const TIMEOUT_MS = 5_000;
 /** With these, a server or a proxy only declines to tell. A 401 can mean that etcd is lost. */
-const DECLINED: ReadonlySet<number | undefined> = new Set([403, 404, 429]);
+const INCONCLUSIVE: ReadonlySet<number | undefined> = new Set([403, 404, 429]);
 const READY = 200;
 
 export interface ReadinessCheckOptions {
   readonly clock: Clock;
   readonly log?: Logger | undefined;
-  readonly dial: (options: DialOptions) => Promise<Channel>;
+  readonly dial: (options: DialOptions) => Promise<Connection>;
   /** The current headers of every request. */
   readonly headers: () => Readonly<Record<string, string>>;
 }
 
-/** Checks the server behind one channel. The link's pings drive it, so it has no timer. */
+/** Checks the server behind one connection. The manager's pings drive it, so it has no timer. */
 export class ReadinessCheck {
   readonly #options: ReadinessCheckOptions;
-  readonly #channel: Channel;
+  readonly #connection: Connection;
   /** Ends the request or the dial in progress. */
   #attempt: AbortController | undefined;
   #state: "waiting" | "checking" | "stopped" = "waiting";
   #checkedAt: number;
-  #isDoubted = false;
+  #isCheckRequested = false;
   #unreadySince: number | undefined;
 
-  constructor(channel: Channel, options: ReadinessCheckOptions) {
+  constructor(connection: Connection, options: ReadinessCheckOptions) {
     this.#options = options;
-    this.#channel = channel;
+    this.#connection = connection;
     this.#checkedAt = options.clock.now();
   }
 
   /** Brings the next check forward. Call it after a timeout or a server error. */
-  doubt(): void {
-    this.#isDoubted = true;
+  checkSoon(): void {
+    this.#isCheckRequested = true;
   }
 
-  /** Checks if it's time. `replace` gets a channel to a ready server, if this one isn't ready. */
-  runIfDue(replace: (channel: Channel) => void): void {
+  /** Checks if it's time. `replace` gets a connection to a ready server, if this one isn't ready. */
+  runIfDue(replace: (connection: Connection) => void): void {
     const isDue = this.#options.clock.now() >= this.#checkedAt + this.#pauseMs;
     // Without room for a stream, the request would time out in the queue.
-    if (!isDue || this.#state !== "waiting" || !this.#channel.hasRoom) return;
+    if (!isDue || this.#state !== "waiting" || !this.#connection.hasRoom) return;
     this.#state = "checking";
     void this.#check(replace).finally(() => {
       if (this.#state === "checking") this.#state = "waiting";
@@ -68,17 +68,17 @@ export class ReadinessCheck {
   }
 
   get #pauseMs(): number {
-    if (this.#unreadySince === undefined) return this.#isDoubted ? SHORTEST_MS : POLL_MS;
+    if (this.#unreadySince === undefined) return this.#isCheckRequested ? SHORTEST_MS : POLL_MS;
     const lastedMs = this.#checkedAt - this.#unreadySince;
     return Math.min(Math.max(BACKOFF_SHARE * lastedMs, SHORTEST_MS), POLL_MS);
   }
 
-  async #check(replace: (channel: Channel) => void): Promise<void> {
+  async #check(replace: (connection: Connection) => void): Promise<void> {
     const { clock, dial, log } = this.#options;
     this.#checkedAt = clock.now();
-    this.#isDoubted = false;
-    const status = await this.#ask(this.#channel);
-    if (status === READY || DECLINED.has(status)) {
+    this.#isCheckRequested = false;
+    const status = await this.#ask(this.#connection);
+    if (status === READY || INCONCLUSIVE.has(status)) {
       this.#unreadySince = undefined;
       return;
     }
@@ -104,10 +104,10 @@ export class ReadinessCheck {
   }
 
   /** The HTTP status of `/readyz`, which everybody may read. Undefined if no response comes. */
-  #ask(channel: Channel): Promise<number | undefined> {
+  #ask(connection: Connection): Promise<number | undefined> {
     return this.#inTime(async (signal) => {
       const headers = this.#options.headers();
-      const { code, body } = await channel.send({
+      const { code, body } = await connection.send({
         method: "GET",
         path: "/readyz",
         headers,
@@ -122,7 +122,7 @@ export class ReadinessCheck {
   async #inTime<R>(work: (signal: AbortSignal) => Promise<R>): Promise<R | undefined> {
     if (this.#state === "stopped") return undefined;
     const attempt = new AbortController();
-    const timer = patientTimer(this.#options.clock, TIMEOUT_MS, () => attempt.abort());
+    const timer = stallTolerantTimer(this.#options.clock, TIMEOUT_MS, () => attempt.abort());
     this.#attempt = attempt;
     const result = await work(attempt.signal).catch(() => undefined);
     this.#attempt = undefined;

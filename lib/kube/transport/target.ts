@@ -10,7 +10,7 @@ import { readTextFileIfPresent } from "../../runtime/files.ts";
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** All that a new connection needs. */
-export interface Target {
+export interface DialTarget {
   readonly server: URL;
   readonly tls: {
     readonly secureContext: SecureContext;
@@ -22,7 +22,7 @@ export interface Target {
    * One context for each CA that shares its name with another one of the bundle, as during a
    * rotation. Without key identifiers, OpenSSL tries only one of them. Go tries all.
    */
-  readonly namesakes: readonly SecureContext[];
+  readonly sameNameCas: readonly SecureContext[];
   /** Present if the kubeconfig has a proxy. */
   readonly proxyAgent?: http.Agent;
   /** The current headers of every request. */
@@ -34,7 +34,7 @@ export interface Credentials {
   readonly headers: Readonly<Record<string, string>>;
   /** Changes with the server or the certificates. Connections must then be replaced. */
   readonly fingerprint: string;
-  createTarget(headers: Target["headers"]): Target;
+  createTarget(headers: DialTarget["headers"]): DialTarget;
 }
 
 /** @throws Error when a file is missing, or a login fails */
@@ -73,7 +73,10 @@ export function addressOf(server: URL): { readonly host: string; readonly port: 
   };
 }
 
-function tlsOf(server: URL, applied: https.RequestOptions): Pick<Target, "tls" | "namesakes"> {
+function tlsOf(
+  server: URL,
+  applied: https.RequestOptions,
+): Pick<DialTarget, "tls" | "sameNameCas"> {
   const { ca, cert, key, servername = addressOf(server).host } = applied;
   // Go trusts each certificate of the bundle. OpenSSL would ask for the root of an intermediate.
   const trusting = (trusted: typeof ca): SecureContext =>
@@ -84,12 +87,12 @@ function tlsOf(server: URL, applied: https.RequestOptions): Pick<Target, "tls" |
       rejectUnauthorized: applied.rejectUnauthorized !== false,
       ...namesOf(servername),
     },
-    namesakes: namesakesIn(String(ca ?? "")).map(trusting),
+    sameNameCas: sameNameCasIn(String(ca ?? "")).map(trusting),
   };
 }
 
 /** The name that the certificate must have. SNI can't carry an IP address (RFC 6066 §3). */
-function namesOf(name: string): Pick<Target["tls"], "servername" | "checkServerIdentity"> {
+function namesOf(name: string): Pick<DialTarget["tls"], "servername" | "checkServerIdentity"> {
   if (isIP(name) === 0) return { servername: name };
   return {
     checkServerIdentity: (_, { raw }) =>
@@ -99,7 +102,7 @@ function namesOf(name: string): Pick<Target["tls"], "servername" | "checkServerI
   };
 }
 
-function namesakesIn(bundle: string): string[] {
+function sameNameCasIn(bundle: string): string[] {
   const bySubject = Map.groupBy(bundle.match(PEM) ?? [], (pem) => new X509Certificate(pem).subject);
   return [...bySubject.values()].filter((group) => group.length > 1).flat();
 }

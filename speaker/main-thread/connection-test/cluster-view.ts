@@ -65,7 +65,7 @@ export class ClusterView {
 
   /** The ServiceL2Status of the Service's leader. Of several, it prefers one of a live speaker. */
   leaderOf(service: string): LeaderStatus | undefined {
-    const objects = this.statuses.of(service);
+    const objects = this.statuses.objectsOf(service);
     const statuses = objects.map(({ metadata, status }) => ({ ...Object(status), metadata }));
     const isAlive = (node: string): boolean => node === this.#options.node || this.alive.has(node);
     return leaderAmong<LeaderStatus>(statuses, (node) => (isAlive(node) ? 0 : 1));

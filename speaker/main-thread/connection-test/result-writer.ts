@@ -5,7 +5,7 @@
 import { isNotFound } from "../../../lib/kube/client.ts";
 import { namespacedNameOf, serviceL2Statuses } from "../../../lib/kube/objects.ts";
 import { WorkQueue } from "../../../lib/kube/work-queue.ts";
-import { isSimilarShare, shareOf } from "../../../lib/status/connection-counts.ts";
+import { isSimilarShare, connectedShareOf } from "../../../lib/status/connection-counts.ts";
 import type { ClusterView, LeaderStatus } from "./cluster-view.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { isFailure, type ServiceOutcome, type TestStatus } from "./service-outcome.ts";
@@ -125,5 +125,5 @@ function differsNotably(test: TestStatus | undefined, written: TestStatus | unde
   // With `Partial`, it's a matter of chance which ports reach the pod that fails.
   if (test.result !== "Partial" && hasOtherPorts) return true;
   if (test.connections === undefined || written.connections === undefined) return false;
-  return !isSimilarShare(shareOf(test.connections), shareOf(written.connections));
+  return !isSimilarShare(connectedShareOf(test.connections), connectedShareOf(written.connections));
 }

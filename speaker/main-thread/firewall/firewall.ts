@@ -10,13 +10,13 @@ import type { AddressTable } from "../../../lib/placement/address-table.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import { describeFirewallProblem } from "../../../lib/status/firewall-problems.ts";
 import { leaderAmong } from "../../../lib/status/leader.ts";
+import { describeNftablesProblem } from "../../../lib/status/nftables-problems.ts";
 import { leaderStatus } from "../../../lib/status/parse-statuses.ts";
 import {
   type DrainingVip,
-  type FirewallFeature,
-  type FirewallProblem,
+  type NftablesFeature,
+  type NftablesProblem,
   MAX_REPORTS,
   type SpeakerStatus,
 } from "../../../lib/status/speaker-status.ts";
@@ -61,7 +61,7 @@ export interface FirewallOptions {
 
 /** The rules of one feature for one family. */
 interface RuleSet {
-  readonly feature: FirewallFeature;
+  readonly feature: NftablesFeature;
   readonly family: IpFamily;
   readonly rules: RuleReconciler;
 }
@@ -260,7 +260,7 @@ export class Firewall {
     return state === "alive" || (state !== "down" && !isNotReady(node));
   }
 
-  #scriptFor(feature: FirewallFeature, family: IpFamily): string {
+  #scriptFor(feature: NftablesFeature, family: IpFamily): string {
     const { led, latest, predecessor } = this.#former;
     const isOfFamily = (vip: string): boolean => familyOf(vip) === family;
     if (feature === "answerPing") {
@@ -302,7 +302,7 @@ export class Firewall {
     return withoutNextHop(selection, this.#nextHopsTo(formerLeader, familyOf(vip)));
   }
 
-  #inUse(feature: FirewallFeature): RuleSet[] {
+  #inUse(feature: NftablesFeature): RuleSet[] {
     return this.#ruleSets.filter((set) => set.feature === feature && set.rules.isInUse);
   }
 
@@ -315,7 +315,7 @@ export class Firewall {
     this.#reported = text;
     report(status);
     const warnings = firewallProblems.map((problem) => {
-      const { message, nextStep } = describeFirewallProblem(node, problem);
+      const { message, nextStep } = describeNftablesProblem(node, problem);
       return `${message} ${nextStep}`;
     });
     const before = this.#warnings;
@@ -323,8 +323,8 @@ export class Firewall {
     for (const msg of this.#warnings.difference(before)) log.warn("firewallProblem", { msg });
   }
 
-  #problems(): FirewallProblem[] {
-    const problems = this.#ruleSets.flatMap(({ feature, rules: { error } }): FirewallProblem[] =>
+  #problems(): NftablesProblem[] {
+    const problems = this.#ruleSets.flatMap(({ feature, rules: { error } }): NftablesProblem[] =>
       error === undefined ? [] : [{ feature, reason: "NftablesFailed", detail: error }],
     );
     const feature = "connectionDraining";

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../../lib/error-message.ts";
 import { runProgram } from "../../../lib/runtime/child-process.ts";
-import { describeFirewallProblem } from "../../../lib/status/firewall-problems.ts";
+import { describeNftablesProblem } from "../../../lib/status/nftables-problems.ts";
 import { expectRulesRoundTrip } from "../../../test/netns/nft-round-trip.ts";
 import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 
@@ -26,7 +26,7 @@ test.each([
     const args = ["-c", `ulimit -c 0; kill -${signal} $$`];
     const detail = await runProgram({ command: "sh", args, timeoutMs: 60_000 }).catch(messageOf);
     const problem = { feature: "answerPing", reason: "NftablesFailed", detail } as const;
-    const { message, nextStep } = describeFirewallProblem("node1", problem);
+    const { message, nextStep } = describeNftablesProblem("node1", problem);
     expect(message).toContain(`nft failed: ended by SIG${signal}.`);
     expect(nextStep).toMatch(advice);
     expect(nextStep).not.toContain("NET_ADMIN");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
-import { routesTo, type ServedService } from "../../../lib/placement/bgp-routes.ts";
+import { routesTo, type ServiceWithEndpoints } from "../../../lib/placement/bgp-routes.ts";
 import type { Route } from "../../../lib/placement/route.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -16,7 +16,7 @@ class Speaker {
   /** The ports for which kube-proxy has no rule yet. */
   readonly missingRules = new Set<number>();
   changes = 0;
-  isUnfit = false;
+  cannotForward = false;
   readonly #advertisement: object;
   readonly #timing: RouteTiming;
 
@@ -30,12 +30,12 @@ class Speaker {
     this.#timing = new RouteTiming({ clock: this.clock, log: silentLogger, forwarding, onChange });
   }
 
-  routes(...services: ServedService[]): Route[] {
+  routes(...services: ServiceWithEndpoints[]): Route[] {
     const advertisements = [{ metadata: { name: "all" }, spec: this.#advertisement }];
     const announcements = this.#timing.choose(services, {
       config: parseConfig({ pools, l2Advertisements: [] }).config,
       bgp: parseBgp({ pools, advertisements }, "any").config,
-      isUnfit: this.isUnfit,
+      cannotForward: this.cannotForward,
       node: { name: "node1", labels: {}, networkUnavailable: false },
       options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },
     });
@@ -44,7 +44,11 @@ class Speaker {
 }
 
 /** A Service on 10.0.0.1, with three pods on each of these nodes. A lower port is older. */
-function service(port: number, policy: "Local" | "Cluster", ...nodes: string[]): ServedService {
+function service(
+  port: number,
+  policy: "Local" | "Cluster",
+  ...nodes: string[]
+): ServiceWithEndpoints {
   return {
     info: {
       key: `default/port-${port}`,
@@ -53,12 +57,12 @@ function service(port: number, policy: "Local" | "Cluster", ...nodes: string[]):
       labels: {},
       localTraffic: policy === "Local",
       sharesAddress: true,
-      seniority: String(port),
+      creationOrderKey: String(port),
       preferredNode: undefined,
       ingress: ["10.0.0.1"],
       sample: { protocol: "TCP", port, clients: [] },
     },
-    serving: { any: true, nodes: new Map(nodes.map((node) => [node, 3])), ending: new Map() },
+    serving: { any: true, nodes: new Map(nodes.map((node) => [node, 3])), terminating: new Map() },
   };
 }
 
@@ -69,7 +73,7 @@ const BACKUP = { localPref: 4, asPathPrepend: 20 };
 test("doesn't count terminating pods while others on this node are ready", async () => {
   const speaker = new Speaker({ weightByPods: true });
   const { info, serving } = service(80, "Local", "node1");
-  const rolling = { info, serving: { ...serving, ending: new Map([["node1", 1]]) } };
+  const rolling = { info, serving: { ...serving, terminating: new Map([["node1", 1]]) } };
   expect(speaker.routes(rolling)).toMatchObject([{ pods: 3 }]);
   await speaker.clock.advance(60_000);
   expect(speaker.changes).toBe(0);
@@ -135,7 +139,7 @@ test("a backup route stays one until kube-proxy forwards to the new pod", async 
 
 test("an unfit node sends all its routes as backups, and ranks last only within its tier", () => {
   const speaker = new Speaker({ aggregationLength: 24 });
-  speaker.isUnfit = true;
+  speaker.cannotForward = true;
   const ofBestTier = { localPref: 9, asPathPrepend: 11 };
   expect(speaker.routes(service(80, "Local", "node1"))).toMatchObject([ofBestTier, ofBestTier]);
   expect(

@@ -7,7 +7,7 @@ import {
   announcementsOf,
   type BgpAnnouncement,
   type BgpContext,
-  type ServedService,
+  type ServiceWithEndpoints,
   withBackupRoutes,
 } from "../../../lib/placement/bgp-routes.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
@@ -48,7 +48,7 @@ export class RouteTiming {
   }
 
   /** What this node should announce now. */
-  choose(services: readonly ServedService[], context: BgpContext): BgpAnnouncement[] {
+  choose(services: readonly ServiceWithEndpoints[], context: BgpContext): BgpAnnouncement[] {
     const now = this.#options.clock.now();
     const served = this.#keepEnding(services, context.node.name, now);
     const planned = served.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
@@ -83,22 +83,22 @@ export class RouteTiming {
    * TAKEOVER_MS.
    */
   #keepEnding(
-    services: readonly ServedService[],
+    services: readonly ServiceWithEndpoints[],
     node: string,
     now: Instant,
-  ): readonly ServedService[] {
+  ): readonly ServiceWithEndpoints[] {
     const othersSince = new Map<string, Instant>();
     this.#endsAt = undefined;
     const result = services.map(({ info, serving }) => {
-      const { nodes, ending } = serving;
-      const hasPodHere = nodes.has(node) || ending.has(node);
+      const { nodes, terminating } = serving;
+      const hasPodHere = nodes.has(node) || terminating.has(node);
       if (!info.localTraffic || !hasPodHere) return { info, serving };
       const since = this.#othersSince.get(info.key) ?? now;
       if ([...nodes.keys()].some((other) => other !== node)) othersSince.set(info.key, since);
-      const hasOnlyTerminatingPods = ending.has(node) && !nodes.has(node);
+      const hasOnlyTerminatingPods = terminating.has(node) && !nodes.has(node);
       if (!hasOnlyTerminatingPods || now >= since + TAKEOVER_MS) return { info, serving };
       this.#endsAt = earliest(this.#endsAt, since + TAKEOVER_MS);
-      return { info, serving: { ...serving, nodes: new Map([...nodes, ...ending]) } };
+      return { info, serving: { ...serving, nodes: new Map([...nodes, ...terminating]) } };
     });
     this.#othersSince = othersSince;
     return result;

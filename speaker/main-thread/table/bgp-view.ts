@@ -1,6 +1,6 @@
 /** What the table's reconciler offers to BGP. */
 
-import type { BgpContext, ServedService } from "../../../lib/placement/bgp-routes.ts";
+import type { BgpContext, ServiceWithEndpoints } from "../../../lib/placement/bgp-routes.ts";
 
 /** What the speaker knows of the cluster. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {
@@ -8,5 +8,5 @@ export interface BgpView extends Omit<BgpContext, "bgp"> {
    * The load balancer Services. The cost grows with their number, so BGP calls this only if the
    * node has a peer.
    */
-  services(): readonly ServedService[];
+  services(): readonly ServiceWithEndpoints[];
 }

@@ -96,8 +96,14 @@ function comesBefore(
   const [keys, leaderKeys] = [node, leader].map(({ id, isReady }) => {
     const candidate = candidates.find((each) => each.node === nodeName(id));
     if (candidate === undefined) return undefined;
-    const { interfaces, isLastResort, isCordoned, score, tier = 0 } = candidate;
-    const fitness = [interfaces !== undefined, -tier, isReady, !isLastResort, !isCordoned];
+    const { interfaces, isLastResort, isCordoned, score, sharedIpPenalty = 0 } = candidate;
+    const fitness = [
+      interfaces !== undefined,
+      -sharedIpPenalty,
+      isReady,
+      !isLastResort,
+      !isCordoned,
+    ];
     return [...fitness.map(Number), score, -ranked.indexOf(candidate.node)];
   });
   if (keys === undefined || leaderKeys === undefined) return keys !== undefined;

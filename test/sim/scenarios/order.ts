@@ -399,7 +399,9 @@ const rollingUpdate: Scenario = {
 
 /** Gives the VIP these nodes as its tiers, best first, as the Services on a shared IP do. */
 function setTiers(stage: Stage, ...nodes: NodeId[]): void {
-  stage.setCandidates(nodes.map((id, tier) => ({ node: nodeName(id), score: 0, tier })));
+  stage.setCandidates(
+    nodes.map((id, sharedIpPenalty) => ({ node: nodeName(id), score: 0, sharedIpPenalty })),
+  );
 }
 
 const followsTier: Scenario = {

@@ -84,7 +84,7 @@ export class LeaderStatuses {
     );
     if (hasLed === this.leads(service)) return;
     this.#rivals.delete(service);
-    for (const { metadata } of this.#found.of(service)) {
+    for (const { metadata } of this.#found.objectsOf(service)) {
       if (metadata.name === own) continue;
       if (hasLed) this.#statuses.spare(metadata.name);
       else this.#statuses.correct(metadata.name, 0);
@@ -96,7 +96,7 @@ export class LeaderStatuses {
    * objects are recognized by their names, which differ from Herald's.
    */
   nodeOfMetalLb(service: string): string | undefined {
-    for (const { metadata, status } of this.#found.of(service)) {
+    for (const { metadata, status } of this.#found.objectsOf(service)) {
       const { node } = (status ?? {}) as { readonly node?: string };
       if (node !== undefined && !isObjectName(metadata.name)) return node;
     }

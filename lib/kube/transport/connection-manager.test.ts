@@ -1,9 +1,14 @@
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { FakeClock } from "../../runtime/clock-fake.ts";
-import type { Channel, ChannelListener, ChannelRequest, ChannelResponse } from "./channel.ts";
+import { type MonitoredConnection, ConnectionManager } from "./connection-manager.ts";
+import type {
+  Connection,
+  ConnectionListener,
+  ConnectionRequest,
+  ConnectionResponse,
+} from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
-import { type Connection, Link } from "./link.ts";
 
 /** A dead server completes no TCP handshake. A stalled one does, because its kernel runs. */
 class Server {
@@ -23,8 +28,8 @@ class Server {
   }
 }
 
-class FakeChannel implements Channel {
-  listener: ChannelListener | undefined;
+class FakeConnection implements Connection {
+  listener: ConnectionListener | undefined;
   hasRoom = true;
   needsPings = true;
   received = 0;
@@ -36,10 +41,10 @@ class FakeChannel implements Channel {
     this.server = server;
   }
 
-  async send({ signal }: ChannelRequest): Promise<ChannelResponse> {
+  async send({ signal }: ConnectionRequest): Promise<ConnectionResponse> {
     this.server.requests += 1;
     if (this.server.readyz === "hangs") throw await once(signal ?? expect.unreachable(), "abort");
-    return { code: this.server.readyz, body: { resume() {} } } as ChannelResponse;
+    return { code: this.server.readyz, body: { resume() {} } } as ConnectionResponse;
   }
 
   async ping(): Promise<void> {
@@ -53,86 +58,93 @@ class FakeChannel implements Channel {
   }
 }
 
-interface LinkFixture {
+interface ConnectionManagerFixture {
   readonly clock: FakeClock;
-  readonly link: Link;
-  readonly channels: readonly FakeChannel[];
+  readonly manager: ConnectionManager;
+  readonly connections: readonly FakeConnection[];
   readonly count: { dials: number };
-  /** The first connection, and its channel. */
-  readonly first: Connection;
-  readonly channel: FakeChannel;
+  /** The first connection, and its connection. */
+  readonly first: MonitoredConnection;
+  readonly connection: FakeConnection;
 }
 
-/** A link that is connected to the first server. Later dials reach the others; the last repeats. */
-async function connect(...servers: [Server, ...Server[]]): Promise<LinkFixture> {
+/** A manager that is connected to the first server. Later dials reach the others; the last repeats. */
+async function connect(...servers: [Server, ...Server[]]): Promise<ConnectionManagerFixture> {
   const clock = new FakeClock();
-  const channels: FakeChannel[] = [];
+  const connections: FakeConnection[] = [];
   const count = { dials: 0 };
-  const dial = async ({ signal, onConnected }: DialOptions): Promise<Channel> => {
+  const dial = async ({ signal, onConnected }: DialOptions): Promise<Connection> => {
     const server = servers[Math.min(count.dials++, servers.length - 1)] ?? servers[0];
     if (server.state !== "dead") onConnected();
     await server.answer();
     await Promise.resolve();
     signal.throwIfAborted();
     server.handshakes += 1;
-    const channel = new FakeChannel(server);
-    channels.push(channel);
-    return channel;
+    const connection = new FakeConnection(server);
+    connections.push(connection);
+    return connection;
   };
-  const link = new Link({ clock, dial, pingIntervalMs: 400, headers: () => ({}) });
-  await link.untilAlive(new AbortController().signal);
-  const first = link.usable ?? expect.unreachable();
-  return { clock, link, channels, count, first, channel: channels[0] ?? expect.unreachable() };
+  const manager = new ConnectionManager({ clock, dial, pingIntervalMs: 400, headers: () => ({}) });
+  await manager.untilAlive(new AbortController().signal);
+  const first = manager.usable ?? expect.unreachable();
+  return {
+    clock,
+    manager,
+    connections,
+    count,
+    first,
+    connection: connections[0] ?? expect.unreachable(),
+  };
 }
 
 test("pings only while responses are pending, and leaves no timer otherwise", async () => {
-  const { clock, channel, count } = await connect(new Server());
+  const { clock, connection, count } = await connect(new Server());
   await clock.advance(4_000);
-  expect([channel.pings, count.dials]).toEqual([10, 1]);
-  channel.needsPings = false;
-  channel.listener?.onActivity();
+  expect([connection.pings, count.dials]).toEqual([10, 1]);
+  connection.needsPings = false;
+  connection.listener?.onActivity();
   expect(clock.timers).toBe(0);
 });
 
 test("a stall of 5 s causes one dial, and ends no watch", async () => {
   const server = new Server();
-  const { clock, link, first, count } = await connect(server);
+  const { clock, manager, first, count } = await connect(server);
   server.state = "stalled";
   await clock.advance(5_000);
-  expect(link.usable).toBeUndefined();
+  expect(manager.usable).toBeUndefined();
   server.resume();
   await clock.advance(0);
-  expect(link.usable).toBe(first);
+  expect(manager.usable).toBe(first);
   expect([count.dials, server.handshakes]).toEqual([2, 1]);
 });
 
 test("a dead server is replaced within 1.2 s, even if two dials lead to it again", async () => {
   const [dead, live] = [new Server(), new Server()];
-  const { clock, link, first } = await connect(dead, dead, dead, live);
+  const { clock, manager, first } = await connect(dead, dead, dead, live);
   dead.state = "dead";
   await clock.advance(1_201);
-  expect(link.usable?.channel).toMatchObject({ server: live });
-  expect(first).toMatchObject({ end: "Replaced", channel: { isClosed: true } });
+  expect(manager.usable?.connection).toMatchObject({ server: live });
+  expect(first).toMatchObject({ end: "Replaced", connection: { isClosed: true } });
 });
 
 test("a suspected server has 50 ms to answer", async () => {
   const [dead, live] = [new Server(), new Server()];
-  const { clock, link, first } = await connect(dead, live);
-  link.suspect();
+  const { clock, manager, first } = await connect(dead, live);
+  manager.checkNow();
   await clock.advance(100);
-  expect(link.usable).toBe(first);
+  expect(manager.usable).toBe(first);
   dead.state = "dead";
-  link.suspect();
+  manager.checkNow();
   await clock.advance(51);
-  expect(link.usable?.channel).toMatchObject({ server: live });
+  expect(manager.usable?.connection).toMatchObject({ server: live });
 });
 
 test("any frame counts as an answer", async () => {
   const server = new Server();
-  const { clock, channel, count } = await connect(server);
+  const { clock, connection, count } = await connect(server);
   server.state = "stalled";
   for (let frame = 0; frame < 20; frame++) {
-    channel.received += 1;
+    connection.received += 1;
     await clock.advance(300);
   }
   expect(count.dials).toBe(1);
@@ -150,13 +162,13 @@ test("a stall of the own process isn't silence", async () => {
 
 test("after a long outage, a server is found in a second, and watches can't resume", async () => {
   const [dead, rebooted] = [new Server(), new Server()];
-  const { clock, link, first } = await connect(dead, rebooted);
+  const { clock, manager, first } = await connect(dead, rebooted);
   dead.state = "dead";
   rebooted.state = "dead";
   await clock.advance(60_000);
   rebooted.state = "up";
   await clock.advance(1_000);
-  expect(link.usable?.channel).toMatchObject({ server: rebooted });
+  expect(manager.usable?.connection).toMatchObject({ server: rebooted });
   expect(first.end).toBe("Silent");
 });
 
@@ -167,16 +179,16 @@ test.each([
   const clock = new FakeClock();
   let error: Error | undefined = Object.assign(new Error(code), { code });
   let dials = 0;
-  const dial = async (): Promise<Channel> => {
+  const dial = async (): Promise<Connection> => {
     dials += 1;
     if (error !== undefined) throw error;
-    return new FakeChannel(new Server());
+    return new FakeConnection(new Server());
   };
-  const link = new Link({ clock, dial, pingIntervalMs: 400, headers: () => ({}) });
+  const manager = new ConnectionManager({ clock, dial, pingIntervalMs: 400, headers: () => ({}) });
   const failures = new Set<unknown>();
   const requestFor = async (ms: number): Promise<void> => {
     for (let passed = 0; passed <= ms; passed += 100) {
-      await link.untilAlive(new AbortController().signal).catch((each) => failures.add(each));
+      await manager.untilAlive(new AbortController().signal).catch((each) => failures.add(each));
       await clock.advance(100);
     }
   };
@@ -187,18 +199,18 @@ test.each([
   expect([...failures]).toEqual([error]);
   error = undefined;
   await requestFor(recoversMs);
-  expect(link.usable).toBeDefined();
+  expect(manager.usable).toBeDefined();
 });
 
 test.each([500, 401, "hangs"] as const)(
   "leaves a server within a minute: /readyz %s",
   async (readyz) => {
     const [sick, healthy] = [new Server(), new Server()];
-    const { clock, link, first } = await connect(sick, healthy);
+    const { clock, manager, first } = await connect(sick, healthy);
     sick.readyz = readyz;
     await clock.advance(51_000);
-    expect(link.usable?.channel).toMatchObject({ server: healthy, isClosed: false });
-    expect(first).toMatchObject({ end: "Replaced", channel: { isClosed: true } });
+    expect(manager.usable?.connection).toMatchObject({ server: healthy, isClosed: false });
+    expect(first).toMatchObject({ end: "Replaced", connection: { isClosed: true } });
   },
 );
 
@@ -211,32 +223,32 @@ test.each([200, 403, 404, 429])("stays, and asks every 45 s: /readyz %s", async 
 
 test("keeps the watches of the only server while it isn't ready, and backs off", async () => {
   const server = Object.assign(new Server(), { readyz: 500 });
-  const { clock, link, first, count, channels } = await connect(server);
+  const { clock, manager, first, count, connections } = await connect(server);
   for (let second = 0; second < 600; second++) {
-    first.readiness.doubt();
+    first.readiness.checkSoon();
     await clock.advance(1_000);
   }
   expect(count.dials).toBeLessThan(30);
-  expect(channels.filter(({ isClosed }) => !isClosed)).toEqual([first.channel]);
+  expect(connections.filter(({ isClosed }) => !isClosed)).toEqual([first.connection]);
 
   server.readyz = 200;
   await clock.advance(46_000);
-  expect(link.usable).toBe(first);
+  expect(manager.usable).toBe(first);
 
   // The next fault starts with short pauses again.
   server.readyz = 500;
   count.dials = 0;
-  first.readiness.doubt();
+  first.readiness.checkSoon();
   await clock.advance(10_000);
   expect(count.dials).toBeGreaterThanOrEqual(3);
 });
 
-test("a link that is closed during a check dials no more", async () => {
+test("a manager that is closed during a check dials no more", async () => {
   const server = new Server();
-  const { clock, link, count } = await connect(server, new Server());
+  const { clock, manager, count } = await connect(server, new Server());
   server.readyz = "hangs";
   await clock.advance(46_000);
-  link.close(new Error("closed"));
+  manager.close(new Error("closed"));
   await clock.advance(0);
   expect([count.dials, clock.timers]).toEqual([1, 0]);
 });

@@ -6,9 +6,9 @@
 import { compareText } from "../compare-text.ts";
 
 /** One of the Services on an IP. */
-export interface Sharer {
+export interface ServiceOnSharedIp {
   /** Sorts older Services first. See `ServiceInfo`. */
-  readonly seniority?: string | undefined;
+  readonly creationOrderKey?: string | undefined;
   /** The nodes that serve the Service. */
   readonly nodes: { has(node: string): boolean };
 }
@@ -20,20 +20,25 @@ export interface Sharer {
  * So a node that serves all Services wins, whatever their age. Without such a node, a newcomer
  * can't draw the IP away from the Services that were there before.
  */
-export function tiersOf(nodes: Iterable<string>, sharers: readonly Sharer[]): Map<string, number> {
-  let tiers = [[...new Set(nodes)]];
-  for (const { nodes: serving } of byAge(sharers)) {
-    tiers = tiers
-      .flatMap((tier) => [
-        tier.filter((node) => serving.has(node)),
-        tier.filter((node) => !serving.has(node)),
+export function sharedIpPenaltiesOf(
+  nodes: Iterable<string>,
+  sharers: readonly ServiceOnSharedIp[],
+): Map<string, number> {
+  let groups = [[...new Set(nodes)]];
+  for (const { nodes: serving } of oldestFirst(sharers)) {
+    groups = groups
+      .flatMap((group) => [
+        group.filter((node) => serving.has(node)),
+        group.filter((node) => !serving.has(node)),
       ])
-      .filter((tier) => tier.length > 0);
+      .filter((group) => group.length > 0);
   }
-  return new Map(tiers.flatMap((tier, index) => tier.map((node) => [node, index] as const)));
+  return new Map(groups.flatMap((group, index) => group.map((node) => [node, index] as const)));
 }
 
 /** The oldest Service first. */
-export function byAge(sharers: readonly Sharer[]): Sharer[] {
-  return sharers.toSorted((a, b) => compareText(a.seniority ?? "", b.seniority ?? ""));
+export function oldestFirst(sharers: readonly ServiceOnSharedIp[]): ServiceOnSharedIp[] {
+  return sharers.toSorted((a, b) =>
+    compareText(a.creationOrderKey ?? "", b.creationOrderKey ?? ""),
+  );
 }

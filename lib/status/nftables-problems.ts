@@ -1,5 +1,5 @@
 /** Explains why connection draining or ping doesn't work, for the speaker's log and the plugin. */
-import type { FirewallProblem } from "./speaker-status.ts";
+import type { NftablesProblem } from "./speaker-status.ts";
 
 const FEATURES = {
   connectionDraining: {
@@ -14,9 +14,9 @@ const FEATURES = {
   },
 } as const;
 
-export function describeFirewallProblem(
+export function describeNftablesProblem(
   node: string,
-  { feature, reason, detail = "" }: FirewallProblem,
+  { feature, reason, detail = "" }: NftablesProblem,
 ): { readonly reason: string; readonly message: string; readonly nextStep: string } {
   const { subject, effect, modules } = FEATURES[feature];
   const turnOff = `set the Helm value speaker.${feature} to false`;

@@ -8,16 +8,16 @@ import { messageOf } from "../../error-message.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Logger } from "../../runtime/log.ts";
 import { isOutage, isUnauthorized, KubeError } from "../client.ts";
+import { ConnectionManager } from "./connection-manager.ts";
 import {
-  type ChannelRequest,
-  type ChannelResponse,
+  type ConnectionRequest,
+  type ConnectionResponse,
   RefusedStream,
   StaleConnection,
-} from "./channel.ts";
+} from "./connection.ts";
 import { dial } from "./dial.ts";
-import { Link } from "./link.ts";
-import { patientTimer } from "./patient-timer.ts";
-import { loadCredentials, type Target } from "./target.ts";
+import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
+import { loadCredentials, type DialTarget } from "./target.ts";
 
 /**
  * Credentials are read again after this time (milliseconds): Kubernetes renews the token of a
@@ -30,9 +30,9 @@ const CREDENTIALS_MS = 60_000;
  */
 export const MAX_RESPONSE_LENGTH = 16 * 1024 * 1024;
 /** Most HTTP/2 connections, if the server allows few streams on each. Further requests queue. */
-const MAX_LINKS = 16;
+const MAX_CONNECTIONS = 16;
 
-export interface HttpRequest extends ChannelRequest {
+export interface HttpRequest extends ConnectionRequest {
   /**
    * Timeout for the whole response, or for the beginning of a stream. Stalls of this process
    * extend it.
@@ -40,7 +40,7 @@ export interface HttpRequest extends ChannelRequest {
   readonly timeoutMs: number;
 }
 
-export interface HttpResponse extends ChannelResponse {
+export interface HttpResponse extends ConnectionResponse {
   /**
    * Why the response has ended, if the client itself gave up the connection. Otherwise
    * undefined.
@@ -50,7 +50,7 @@ export interface HttpResponse extends ChannelResponse {
   interruption(options?: ErrorOptions): KubeError | undefined;
 }
 
-export interface HttpConnectionOptions {
+export interface HttpTransportOptions {
   /** The server's address and the credentials: `loadKubeConfig()`. */
   readonly kubeConfig: KubeConfig;
   /** e.g. "herald-controller/0.1.0". */
@@ -63,17 +63,17 @@ export interface HttpConnectionOptions {
 }
 
 /** A server and its credentials. Requests reject with a KubeError, also for a status of 300+. */
-export class HttpConnection {
-  readonly #options: HttpConnectionOptions;
-  readonly #links: Link[] = [];
-  #loaded: { readonly target: Target; readonly fingerprint: string } | undefined;
+export class HttpTransport {
+  readonly #options: HttpTransportOptions;
+  readonly #managers: ConnectionManager[] = [];
+  #loaded: { readonly target: DialTarget; readonly fingerprint: string } | undefined;
   #headers: Readonly<Record<string, string>> = {};
   #loading: Promise<void> | undefined;
   /** When to read the credentials again. Undefined if the next request must read them. */
   #reloadAt: number | undefined;
   #isClosed = false;
 
-  constructor(options: HttpConnectionOptions) {
+  constructor(options: HttpTransportOptions) {
     this.#options = options;
   }
 
@@ -92,21 +92,21 @@ export class HttpConnection {
     await this.#refreshCredentials();
     await this.#within(timeoutMs, (signal) =>
       repeatIf(StaleConnection, async () => {
-        if (this.#link(0).usable === undefined) await this.#link(0).untilAlive(signal);
-        await this.#link(0).untilAlive(signal);
+        if (this.#manager(0).usable === undefined) await this.#manager(0).untilAlive(signal);
+        await this.#manager(0).untilAlive(signal);
       }),
     );
   }
 
   /** Replaces the connections unless they answer a ping at once. */
-  suspect(): void {
-    for (const link of this.#links) link.suspect();
+  checkNow(): void {
+    for (const manager of this.#managers) manager.checkNow();
   }
 
   /** Closes all connections. No request is sent afterwards. */
   close(): void {
     this.#isClosed = true;
-    for (const link of this.#links) link.close(new Error("the client is closed"));
+    for (const manager of this.#managers) manager.close(new Error("the client is closed"));
   }
 
   /** The server's address, for messages. Undefined before the first request. */
@@ -118,7 +118,8 @@ export class HttpConnection {
     try {
       return await this.#exchange(request, read);
     } catch (error) {
-      if (isOutage(error)) for (const link of this.#links) link.usable?.readiness.doubt();
+      if (isOutage(error))
+        for (const manager of this.#managers) manager.usable?.readiness.checkSoon();
       // After a 401, reload the credentials: the token may have been rotated.
       if (!isUnauthorized(error)) throw error;
       this.#reloadAt = undefined;
@@ -146,7 +147,7 @@ export class HttpConnection {
   /** Runs `work` with a timeout, and converts its errors. */
   async #within<R>(timeoutMs: number, work: (timeout: AbortSignal) => Promise<R>): Promise<R> {
     const timeout = new AbortController();
-    const timer = patientTimer(this.#options.clock, timeoutMs, () => timeout.abort());
+    const timer = stallTolerantTimer(this.#options.clock, timeoutMs, () => timeout.abort());
     try {
       return await work(timeout.signal);
     } catch (error) {
@@ -164,37 +165,36 @@ export class HttpConnection {
     let index = 0;
     for (;;) {
       signal.throwIfAborted();
-      const connection = this.#link(index).usable;
-      if (connection === undefined) {
-        await this.#link(index).untilAlive(signal);
-      } else if (!connection.channel.hasRoom && index + 1 < MAX_LINKS) {
+      const monitored = this.#manager(index).usable;
+      if (monitored === undefined) {
+        await this.#manager(index).untilAlive(signal);
+      } else if (!monitored.connection.hasRoom && index + 1 < MAX_CONNECTIONS) {
         index += 1;
       } else {
         const { body } = request;
         const length = body === undefined ? {} : { "content-length": `${Buffer.byteLength(body)}` };
         const headers = { ...this.#headers, ...request.headers, ...length };
-        const response = await connection.channel.send({ ...request, headers, signal });
+        const response = await monitored.connection.send({ ...request, headers, signal });
         const interruption = (options?: ErrorOptions): KubeError | undefined =>
-          connection.end &&
-          this.#noResponse(connection.end, "the connection was replaced", options);
+          monitored.end && this.#noResponse(monitored.end, "the connection was replaced", options);
         return { ...response, interruption };
       }
     }
   }
 
   /** @throws Error when the client is closed */
-  #link(index: number): Link {
+  #manager(index: number): ConnectionManager {
     const target = this.#loaded?.target;
     if (this.#isClosed || target === undefined) throw new Error("the client is closed");
     const { clock, log, pingIntervalMs = 5_000 } = this.#options;
-    this.#links[index] ??= new Link({
+    this.#managers[index] ??= new ConnectionManager({
       clock,
       log,
       pingIntervalMs,
       headers: () => this.#headers,
       dial: (how) => dial(target, how),
     });
-    return this.#links[index];
+    return this.#managers[index];
   }
 
   #noResponse(reason: string, why: string, options?: ErrorOptions): KubeError {
@@ -224,7 +224,7 @@ export class HttpConnection {
     if (fingerprint !== this.#loaded?.fingerprint) {
       this.#loaded = { target: createTarget(() => this.#headers), fingerprint };
       const changed = new RefusedStream("the certificates have changed");
-      for (const link of this.#links.splice(0)) link.close(changed);
+      for (const manager of this.#managers.splice(0)) manager.close(changed);
     }
     this.#reloadAt = clock.now() + CREDENTIALS_MS;
   }
@@ -239,7 +239,7 @@ function repeatIf<R>(repeatable: typeof StaleConnection, attempt: () => Promise<
 }
 
 /** Uses events, because an async iterator adds noticeably to the cost of a small request. */
-function readText({ body }: ChannelResponse): Promise<string> {
+function readText({ body }: ConnectionResponse): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";
     if (body.destroyed) reject(new Error("the response ended early"));

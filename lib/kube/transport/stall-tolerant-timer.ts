@@ -8,7 +8,7 @@ const STEPS = 10;
  * Otherwise, a process with little CPU time would blame the API server for responses that it hasn't
  * read yet.
  */
-export function patientTimer(clock: Clock, ms: number, callback: () => void): Timer {
+export function stallTolerantTimer(clock: Clock, ms: number, callback: () => void): Timer {
   const wait = (steps: number): Timer =>
     clock.after(ms / STEPS, () => {
       if (steps === 1) callback();

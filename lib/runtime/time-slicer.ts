@@ -1,13 +1,13 @@
 import { type Clock, sleep } from "./clock.ts";
 
 /** How long Services may be processed before the rest of the program gets a turn (milliseconds). */
-const MAX_TURN_MS = 20;
+const TIME_SLICE_MS = 20;
 
 /**
  * Divides the work on thousands of Services into turns. Between them, the event loop runs, for
  * example to renew the Lease.
  */
-export class Turns {
+export class TimeSlicer {
   readonly #clock: Clock;
   #pause: Promise<void> | undefined;
   /** Time spent since the last pause (milliseconds). */
@@ -27,7 +27,7 @@ export class Turns {
     const start = this.#clock.now();
     const result = work();
     this.#busyMs += this.#clock.now() - start;
-    if (this.#busyMs >= MAX_TURN_MS) {
+    if (this.#busyMs >= TIME_SLICE_MS) {
       this.#busyMs = 0;
       this.#pause ??= sleep(this.#clock, 0).then(() => {
         this.#pause = undefined;

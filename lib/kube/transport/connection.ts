@@ -1,7 +1,7 @@
 /** What HTTP/2 and HTTP/1.1 have in common, for the code that sends requests and monitors them. */
 import type { Readable } from "node:stream";
 
-export interface ChannelRequest {
+export interface ConnectionRequest {
   readonly method: "GET" | "POST" | "PATCH" | "DELETE";
   /** Path and query below the server's own address. */
   readonly path: string;
@@ -13,7 +13,7 @@ export interface ChannelRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ChannelResponse {
+export interface ConnectionResponse {
   readonly code: number;
   readonly retryAfter: string | undefined;
   readonly body: Readable & { setTimeout(ms: number, onIdle: () => void): unknown };
@@ -21,16 +21,16 @@ export interface ChannelResponse {
   readonly isMonitored: boolean;
 }
 
-export interface ChannelListener {
-  /** The channel accepts no more requests. `isOrderly`: the server asked for a new connection. */
+export interface ConnectionListener {
+  /** The connection accepts no more requests. `isOrderly`: the server asked for a new connection. */
   onEnd(isOrderly: boolean): void;
   /** `needsPings` has changed. */
   onActivity(): void;
 }
 
 /** One HTTP/2 connection, or a pool of HTTP/1.1 connections. */
-export interface Channel {
-  listener: ChannelListener | undefined;
+export interface Connection {
+  listener: ConnectionListener | undefined;
   /** Whether the server's limit of streams allows another request. */
   readonly hasRoom: boolean;
   /**
@@ -45,7 +45,7 @@ export interface Channel {
   readonly received: number;
   readonly isClosed: boolean;
   /** Resolves when the response begins. */
-  send(request: ChannelRequest): Promise<ChannelResponse>;
+  send(request: ConnectionRequest): Promise<ConnectionResponse>;
   /** Resolves when the server answers. Has no timeout. */
   ping(): Promise<void>;
   /** Ends all requests, and sends nothing more. */

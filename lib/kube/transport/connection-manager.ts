@@ -1,23 +1,23 @@
 /**
- * Keeps one working channel to the API server.
+ * Keeps one working connection to the API server.
  *
- * While responses are pending, pings show that the channel is alive. When a ping is late, the link
- * dials a second channel, and keeps whichever answers first. A slow server answers the ping before
- * it completes a handshake, so its watches stay open. If the server is dead, the dial can reach
- * another API server behind the same address. The link also leaves a server that answers, but
- * isn't ready: see `readiness-check.ts`.
+ * While responses are pending, pings show that the connection is alive. When a ping is late, the
+ * manager dials a second connection, and keeps whichever answers first. A slow server answers the
+ * ping before it completes a handshake, so its watches stay open. If the server is dead, the dial
+ * can reach another API server behind the same address. The manager also leaves a server that
+ * answers, but isn't ready: see `readiness-check.ts`.
  */
 import type { Timer } from "../../runtime/clock.ts";
 import { RELIST_AFTER_MS } from "../client.ts";
-import type { Channel } from "./channel.ts";
+import type { Connection } from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
-import { patientTimer } from "./patient-timer.ts";
 import { ReadinessCheck, type ReadinessCheckOptions } from "./readiness-check.ts";
+import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 
 /** A ping is late after this time (milliseconds). */
 const LATE_MS = 500;
 /** Replaces LATE_MS when there is a reason to suspect that the server has died (milliseconds). */
-const SUSPECT_LATE_MS = 50;
+const URGENT_LATE_MS = 50;
 /** A slow server gets twice the time of its last answer, up to this limit (milliseconds). */
 const MAX_LATE_MS = 1_500;
 /**
@@ -45,22 +45,22 @@ const AFTER_FAILURE = {
 /** Longest time for one dial, as client-go's for the TLS handshake (milliseconds). */
 const DIAL_TIMEOUT_MS = 10_000;
 
-export interface LinkOptions extends ReadinessCheckOptions {
+export interface ConnectionManagerOptions extends ReadinessCheckOptions {
   /** Time from one answer to the next ping (milliseconds). */
   readonly pingIntervalMs: number;
 }
 
-/** A channel, and what the link knows about it. */
-export interface Connection {
-  readonly channel: Channel;
+/** A connection, and what the manager knows about it. */
+export interface MonitoredConnection {
+  readonly connection: Connection;
   readonly readiness: ReadinessCheck;
   /**
-   * The ping that awaits its answer. `received` is the channel's counter when the ping was
+   * The ping that awaits its answer. `received` is the connection's counter when the ping was
    * sent.
    */
   ping?: { readonly sentAt: number; readonly received: number; isLate: boolean } | undefined;
   /**
-   * Why the link has given the channel up, as the `reason` of the KubeError that its watches
+   * Why the manager has given the connection up, as the `reason` of the KubeError that its watches
    * get.
    */
   end?: "Replaced" | "Silent" | undefined;
@@ -74,11 +74,11 @@ interface DialFailure {
   readonly nextDialAt: number;
 }
 
-export class Link {
-  readonly #options: LinkOptions;
-  #current: Connection | undefined;
-  /** Channels that finish their requests after GOAWAY. */
-  #draining: Channel[] = [];
+export class ConnectionManager {
+  readonly #options: ConnectionManagerOptions;
+  #current: MonitoredConnection | undefined;
+  /** Connections that finish their requests after GOAWAY. */
+  #draining: Connection[] = [];
   /** Ends the dials in progress. Undefined if there are none. */
   #dials: AbortController | undefined;
   /** Waits for the next ping, for its answer, or for the next dial. */
@@ -89,12 +89,12 @@ export class Link {
   #answeredAt = 0;
   #roundTripMs = 0;
 
-  constructor(options: LinkOptions) {
+  constructor(options: ConnectionManagerOptions) {
     this.#options = options;
   }
 
   /** The connection for new requests. Undefined if there is none, or if its ping is late. */
-  get usable(): Connection | undefined {
+  get usable(): MonitoredConnection | undefined {
     return this.#current?.ping?.isLate === true ? undefined : this.#current;
   }
 
@@ -123,39 +123,39 @@ export class Link {
     }
   }
 
-  /** Pings now, and dials another channel unless the answer comes almost at once. */
-  suspect(): void {
-    if (this.usable !== undefined) this.#ping(this.usable, SUSPECT_LATE_MS);
+  /** Pings now, and dials another connection unless the answer comes almost at once. */
+  checkNow(): void {
+    if (this.usable !== undefined) this.#ping(this.usable, URGENT_LATE_MS);
   }
 
   /** Ends all requests. Pending calls of `untilAlive` reject with `error`. */
   close(error: Error): void {
     this.#stop();
     this.#giveUp("Replaced")?.close();
-    for (const channel of this.#draining.splice(0)) channel.close();
+    for (const connection of this.#draining.splice(0)) connection.close();
     this.#reject(error);
   }
 
-  #ping(connection: Connection, patienceMs: number): void {
+  #ping(monitored: MonitoredConnection, shortestLateMs: number): void {
     const { clock } = this.#options;
-    const { channel } = connection;
-    const isNew = connection.ping === undefined;
-    const ping = connection.ping ?? {
+    const { connection } = monitored;
+    const isNew = monitored.ping === undefined;
+    const ping = monitored.ping ?? {
       sentAt: clock.now(),
-      received: channel.received,
+      received: connection.received,
       isLate: false,
     };
-    connection.ping = ping;
-    const lateMs = Math.max(patienceMs, Math.min(2 * this.#roundTripMs, MAX_LATE_MS));
+    monitored.ping = ping;
+    const lateMs = Math.max(shortestLateMs, Math.min(2 * this.#roundTripMs, MAX_LATE_MS));
     this.#wait(lateMs, () => {
       ping.isLate = true;
       this.#startDials();
     });
     if (!isNew) return;
     const isAwaited = (): boolean => this.#current?.ping === ping;
-    channel.ping().then(
+    connection.ping().then(
       () => isAwaited() && this.#onAlive(),
-      (error: unknown) => isAwaited() && this.#onEnd(connection, false, error),
+      (error: unknown) => isAwaited() && this.#onEnd(monitored, false, error),
     );
   }
 
@@ -165,59 +165,59 @@ export class Link {
    */
   get #hasAnswered(): boolean {
     const ping = this.#current?.ping;
-    return ping !== undefined && this.#current?.channel.received !== ping.received;
+    return ping !== undefined && this.#current?.connection.received !== ping.received;
   }
 
   #onAlive(): void {
     this.#stop();
     this.#failure = undefined;
     this.#answeredAt = this.#options.clock.now();
-    const connection = this.#current;
-    this.#roundTripMs = this.#answeredAt - (connection?.ping?.sentAt ?? this.#answeredAt);
-    if (connection !== undefined) connection.ping = undefined;
+    const monitored = this.#current;
+    this.#roundTripMs = this.#answeredAt - (monitored?.ping?.sentAt ?? this.#answeredAt);
+    if (monitored !== undefined) monitored.ping = undefined;
     this.#schedulePing();
     for (const waiter of this.#waiters) waiter.resolve();
     this.#waiters.clear();
-    connection?.readiness.runIfDue((channel) => {
-      this.#use(channel);
+    monitored?.readiness.runIfDue((connection) => {
+      this.#use(connection);
       this.#onAlive();
     });
   }
 
   #schedulePing(): void {
-    const connection = this.#current;
-    if (connection === undefined || connection.ping !== undefined) return;
+    const monitored = this.#current;
+    if (monitored === undefined || monitored.ping !== undefined) return;
     this.#timer?.cancel();
-    if (!connection.channel.needsPings) return;
+    if (!monitored.connection.needsPings) return;
     const { clock, pingIntervalMs } = this.#options;
     const waitMs = this.#answeredAt + pingIntervalMs - clock.now();
-    this.#timer = clock.after(waitMs, () => this.#ping(connection, LATE_MS));
+    this.#timer = clock.after(waitMs, () => this.#ping(monitored, LATE_MS));
   }
 
   /**
    * Replaces a connection that has ended. If a ping has failed with `error`, pending calls of
    * `untilAlive` reject with it. Otherwise, they wait for the new connection.
    */
-  #onEnd(connection: Connection, isOrderly: boolean, error?: unknown): void {
-    if (connection !== this.#current) return;
+  #onEnd(monitored: MonitoredConnection, isOrderly: boolean, error?: unknown): void {
+    if (monitored !== this.#current) return;
     this.#giveUp(isOrderly ? "Replaced" : undefined);
     this.#draining = this.#draining.filter(({ isClosed }) => !isClosed);
-    if (isOrderly) this.#draining.push(connection.channel);
-    else connection.channel.close();
+    if (isOrderly) this.#draining.push(monitored.connection);
+    else monitored.connection.close();
     if (error !== undefined) this.#reject(error);
     this.#startDials();
   }
 
-  /** Returns the channel that was in use. */
-  #giveUp(reason: "Replaced" | undefined): Channel | undefined {
-    const connection = this.#current;
-    if (connection === undefined) return undefined;
+  /** Returns the connection that was in use. */
+  #giveUp(reason: "Replaced" | undefined): Connection | undefined {
+    const monitored = this.#current;
+    if (monitored === undefined) return undefined;
     this.#current = undefined;
-    connection.readiness.stop();
+    monitored.readiness.stop();
     const now = this.#options.clock.now();
-    const isLongOutage = now - (connection.ping?.sentAt ?? now) > RELIST_AFTER_MS;
-    connection.end = isLongOutage ? "Silent" : reason;
-    return connection.channel;
+    const isLongOutage = now - (monitored.ping?.sentAt ?? now) > RELIST_AFTER_MS;
+    monitored.end = isLongOutage ? "Silent" : reason;
+    return monitored.connection;
   }
 
   #startDials(): void {
@@ -229,7 +229,7 @@ export class Link {
   /** Earlier dials continue, so that a slow path gets all the time that it needs. */
   #dialNext(signal: AbortSignal, count: number): void {
     if (this.#hasAnswered) return this.#onAlive();
-    const isWanted = this.#waiters.size > 0 || this.#current?.channel.needsPings === true;
+    const isWanted = this.#waiters.size > 0 || this.#current?.connection.needsPings === true;
     if (!isWanted) return this.#stop();
     const next = (): void => this.#dialNext(signal, count + 1);
     this.#wait(REDIAL_MS[Math.min(count, REDIAL_MS.length - 1)] ?? 0, next);
@@ -237,23 +237,23 @@ export class Link {
       if (!signal.aborted) this.#wait(BUSY_REDIAL_MS, next);
     };
     this.#dial({ signal, onConnected }).then(
-      (channel) => this.#onDialed(channel, signal),
+      (connection) => this.#onDialed(connection, signal),
       (error: unknown) => this.#onDialFailed(error, signal),
     );
   }
 
-  async #dial({ signal: ended, onConnected }: DialOptions): Promise<Channel> {
+  async #dial({ signal: ended, onConnected }: DialOptions): Promise<Connection> {
     const attempt = new AbortController();
     const { signal } = attempt;
     const abort = (): void => attempt.abort();
-    const timer = patientTimer(this.#options.clock, DIAL_TIMEOUT_MS, abort);
+    const timer = stallTolerantTimer(this.#options.clock, DIAL_TIMEOUT_MS, abort);
     ended.addEventListener("abort", abort);
     try {
-      const channel = await this.#options.dial({ signal, onConnected });
-      // A proxy completes handshakes even if its server is dead. So a new channel must answer a
+      const connection = await this.#options.dial({ signal, onConnected });
+      // A proxy completes handshakes even if its server is dead. So a new connection must answer a
       // ping before it replaces the current one.
-      if (this.#current !== undefined) await pingOrClose(channel, signal);
-      return channel;
+      if (this.#current !== undefined) await pingOrClose(connection, signal);
+      return connection;
     } catch (error) {
       throw signal.aborted ? new DialTimeout("the dial was aborted", { cause: error }) : error;
     } finally {
@@ -262,25 +262,25 @@ export class Link {
     }
   }
 
-  #onDialed(channel: Channel, signal: AbortSignal): void {
-    if (signal.aborted) return channel.close();
-    if (this.#hasAnswered) channel.close();
-    else this.#use(channel);
+  #onDialed(connection: Connection, signal: AbortSignal): void {
+    if (signal.aborted) return connection.close();
+    if (this.#hasAnswered) connection.close();
+    else this.#use(connection);
     this.#onAlive();
   }
 
-  #use(channel: Channel): void {
+  #use(connection: Connection): void {
     this.#giveUp("Replaced")?.close();
-    const connection = { channel, readiness: new ReadinessCheck(channel, this.#options) };
-    channel.listener = {
-      onEnd: (isOrderly) => this.#onEnd(connection, isOrderly),
+    const monitored = { connection, readiness: new ReadinessCheck(connection, this.#options) };
+    connection.listener = {
+      onEnd: (isOrderly) => this.#onEnd(monitored, isOrderly),
       onActivity: () => this.#schedulePing(),
     };
-    this.#current = connection;
+    this.#current = monitored;
   }
 
   #onDialFailed(error: unknown, signal: AbortSignal): void {
-    // The old channel or a later dial can still answer.
+    // The old connection or a later dial can still answer.
     if (signal.aborted || error instanceof DialTimeout || this.#current !== undefined) return;
     this.#stop();
     const now = this.#options.clock.now();
@@ -294,7 +294,7 @@ export class Link {
 
   #wait(ms: number, callback: () => void): void {
     this.#timer?.cancel();
-    this.#timer = patientTimer(this.#options.clock, ms, callback);
+    this.#timer = stallTolerantTimer(this.#options.clock, ms, callback);
   }
 
   /** Ends the timer and all dials. */
@@ -321,13 +321,13 @@ function isTlsError(error: unknown): boolean {
   return typeof code === "string" && /CERT|SIGNATURE|SSL|TLS|INVALID_(CA|PURPOSE)/.test(code);
 }
 
-async function pingOrClose(channel: Channel, signal: AbortSignal): Promise<void> {
-  signal.addEventListener("abort", () => channel.close());
+async function pingOrClose(connection: Connection, signal: AbortSignal): Promise<void> {
+  signal.addEventListener("abort", () => connection.close());
   try {
     signal.throwIfAborted();
-    await channel.ping();
+    await connection.ping();
   } catch (error) {
-    channel.close();
+    connection.close();
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { tiersOf } from "./tiers.ts";
+import { sharedIpPenaltiesOf } from "./shared-ip-penalty.ts";
 
 const NODES = ["a", "b", "c", "d"];
 /** The nodes of each Service, oldest Service first. */
@@ -8,19 +8,19 @@ const services = fc.array(fc.subarray(NODES, { minLength: 1 }), { minLength: 1, 
 
 function bestOf(nodesOfServices: readonly (readonly string[])[]): string[] {
   const sharers = nodesOfServices.map((nodes, age) => ({
-    seniority: String(age).padStart(2, "0"),
+    creationOrderKey: String(age).padStart(2, "0"),
     nodes: new Set(nodes),
   }));
-  const tiers = tiersOf(NODES, sharers.toReversed());
-  return NODES.filter((node) => tiers.get(node) === 0);
+  const penalties = sharedIpPenaltiesOf(NODES, sharers.toReversed());
+  return NODES.filter((node) => penalties.get(node) === 0);
 }
 
 test("ranks nodes by the oldest Service that tells them apart", () => {
-  const tiers = tiersOf(NODES, [
-    { seniority: "2", nodes: new Set(["b", "c"]) },
-    { seniority: "1", nodes: new Set(["a", "b"]) },
+  const penalties = sharedIpPenaltiesOf(NODES, [
+    { creationOrderKey: "2", nodes: new Set(["b", "c"]) },
+    { creationOrderKey: "1", nodes: new Set(["a", "b"]) },
   ]);
-  expect(Object.fromEntries(tiers)).toEqual({ b: 0, a: 1, c: 2, d: 3 });
+  expect(Object.fromEntries(penalties)).toEqual({ b: 0, a: 1, c: 2, d: 3 });
 });
 
 test("a node that serves all Services wins, in whatever order they were created", () => {

@@ -4,20 +4,20 @@ import https from "node:https";
 import type { Socket } from "node:net";
 import { KubeError } from "../client.ts";
 import {
-  type Channel,
-  type ChannelListener,
-  type ChannelRequest,
-  type ChannelResponse,
+  type Connection,
+  type ConnectionListener,
+  type ConnectionRequest,
+  type ConnectionResponse,
   pathOn,
   StaleConnection,
-} from "./channel.ts";
-import { addressOf, type Target } from "./target.ts";
+} from "./connection.ts";
+import { addressOf, type DialTarget } from "./target.ts";
 
 /** After this idle time the kernel checks whether the other end is alive (milliseconds). */
 const TCP_KEEP_ALIVE_MS = 15_000;
 
-export class Http1Channel implements Channel {
-  listener: ChannelListener | undefined;
+export class Http1ConnectionPool implements Connection {
+  listener: ConnectionListener | undefined;
   readonly hasRoom = true;
   /**
    * Each watch has its own connection, so a ping on another connection says little about the
@@ -26,19 +26,19 @@ export class Http1Channel implements Channel {
   readonly needsPings = false;
   readonly received = 0;
   isClosed = false;
-  readonly #target: Target;
+  readonly #target: DialTarget;
   readonly #agent: http.Agent;
   readonly #requests = new Set<http.ClientRequest>();
   /** A connection that is open, but hasn't had a request yet. */
   #unused: Socket | undefined;
 
-  constructor(target: Target, socket?: Socket) {
+  constructor(target: DialTarget, socket?: Socket) {
     this.#target = target;
     this.#unused = socket?.unref();
     this.#agent = target.proxyAgent ?? this.#createAgent();
   }
 
-  send({ method, path, headers, body, signal }: ChannelRequest): Promise<ChannelResponse> {
+  send({ method, path, headers, body, signal }: ConnectionRequest): Promise<ConnectionResponse> {
     const { server, tls } = this.#target;
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
@@ -90,7 +90,7 @@ export class Http1Channel implements Channel {
     this.isClosed = true;
     this.#unused?.destroy();
     for (const request of this.#requests) request.destroy();
-    // Channels share a proxy's agent, which keeps no idle connections.
+    // Connections share a proxy's agent, which keeps no idle connections.
     if (this.#agent !== this.#target.proxyAgent) this.#agent.destroy();
   }
 

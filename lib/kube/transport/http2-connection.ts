@@ -3,14 +3,14 @@ import { once } from "node:events";
 import http2, { type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import {
-  type Channel,
-  type ChannelListener,
-  type ChannelRequest,
-  type ChannelResponse,
+  type Connection,
+  type ConnectionListener,
+  type ConnectionRequest,
+  type ConnectionResponse,
   pathOn,
   RefusedStream,
   StaleConnection,
-} from "./channel.ts";
+} from "./connection.ts";
 
 /**
  * Flow control windows (bytes). One large list can't fill the connection's window, so watches and
@@ -21,8 +21,8 @@ const CONNECTION_WINDOW = 8 * STREAM_WINDOW;
 /** Node.js refuses streams while its buffers exceed this size (megabytes). */
 const MAX_SESSION_MB = 64;
 
-export class Http2Channel implements Channel {
-  listener: ChannelListener | undefined;
+export class Http2Connection implements Connection {
+  listener: ConnectionListener | undefined;
   readonly #server: URL;
   readonly #socket: Socket;
   readonly #session: ClientHttp2Session;
@@ -31,9 +31,9 @@ export class Http2Channel implements Channel {
   #streams = 0;
 
   /** Resolves when the server has sent its settings, which include the limit of streams. */
-  static async open(server: URL, socket: Socket, signal: AbortSignal): Promise<Http2Channel> {
-    const channel = new Http2Channel(server, socket);
-    const session = channel.#session;
+  static async open(server: URL, socket: Socket, signal: AbortSignal): Promise<Http2Connection> {
+    const connection = new Http2Connection(server, socket);
+    const session = connection.#session;
     const closed = once(session, "close").then(() => {
       throw new Error("the server closed the connection");
     });
@@ -42,7 +42,7 @@ export class Http2Channel implements Channel {
     // An idle connection must not keep the process running. While a request or ping is pending, its
     // timer does.
     session.unref();
-    return channel;
+    return connection;
   }
 
   private constructor(server: URL, socket: Socket) {
@@ -78,7 +78,14 @@ export class Http2Channel implements Channel {
     return this.#session.destroyed;
   }
 
-  send({ method, path, headers, body, isWatch, signal }: ChannelRequest): Promise<ChannelResponse> {
+  send({
+    method,
+    path,
+    headers,
+    body,
+    isWatch,
+    signal,
+  }: ConnectionRequest): Promise<ConnectionResponse> {
     return new Promise((resolve, reject) => {
       if (this.#hasEnded) throw this.#lost(new RefusedStream("the connection has ended"));
       const target = { ":authority": this.#server.host, ":path": pathOn(this.#server, path) };
@@ -139,8 +146,8 @@ export class Http2Channel implements Channel {
   }
 
   /**
-   * Tells the listener that the channel has ended. Streams end before the session reports its own
-   * end, and a retry in between must not get this channel again.
+   * Tells the listener that the connection has ended. Streams end before the session reports its
+   * own end, and a retry in between must not get this connection again.
    */
   #lost(error: StaleConnection): StaleConnection {
     this.listener?.onEnd(false);
