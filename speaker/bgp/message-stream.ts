@@ -5,7 +5,7 @@
 
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import { BgpError, Reason } from "./notification-message.ts";
+import { BgpError, NotificationReason } from "./notification-message.ts";
 
 export const MessageType = {
   open: 1,
@@ -71,18 +71,24 @@ export class MessageStream {
 function readHeader(bytes: Uint8Array): { readonly type: MessageType; readonly length: number } {
   const reader = new ByteReader(bytes, { clause: "RFC 4271 section 4.1" });
   if (reader.bytes(MARKER_LENGTH).some((byte) => byte !== 0xff)) {
-    throw new BgpError("the router sent something that isn't BGP", Reason.notSynchronized);
+    throw new BgpError(
+      "the router sent something that isn't BGP",
+      NotificationReason.notSynchronized,
+    );
   }
   const length = reader.u16();
   if (length < HEADER_LENGTH || length > MAX_LENGTH) {
-    throw new BgpError(`the router sent a message of ${length} bytes`, Reason.badMessageLength);
+    throw new BgpError(
+      `the router sent a message of ${length} bytes`,
+      NotificationReason.badMessageLength,
+    );
   }
   const number = reader.u8();
   const type = Object.values(MessageType).find((known) => known === number);
   if (type === undefined) {
     throw new BgpError(
       `the router sent a message of unknown type ${number}`,
-      Reason.badMessageType,
+      NotificationReason.badMessageType,
     );
   }
   return { type, length };

@@ -16,8 +16,8 @@ test.each(loadVectors("bgp").map((vector) => [vector.name, vector] as const))(
   "reads what %s sends, wherever the stream is cut",
   (_name, { bytes, decoded }) => {
     expect(read([bytes])).toEqual(decoded);
-    for (let cut = 1; cut < bytes.length; cut++) {
-      expect(read([bytes.subarray(0, cut), bytes.subarray(cut)])).toEqual(decoded);
+    for (let splitAt = 1; splitAt < bytes.length; splitAt++) {
+      expect(read([bytes.subarray(0, splitAt), bytes.subarray(splitAt)])).toEqual(decoded);
     }
   },
 );

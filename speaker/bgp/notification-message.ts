@@ -17,7 +17,7 @@ export interface Notification {
 }
 
 /** The reasons for which Herald ends a session. */
-export const Reason = {
+export const NotificationReason = {
   notSynchronized: { code: 1, subcode: 1 },
   badMessageLength: { code: 1, subcode: 2 },
   badMessageType: { code: 1, subcode: 3 },
@@ -40,7 +40,7 @@ const WITH_TEXT: readonly number[] = [2, 4];
 const TRANSIENT: readonly number[] = [4, 6, 10];
 
 /** The advice for a clash of router IDs, whichever end notices it. */
-export const SET_ROUTER_ID =
+export const ROUTER_ID_ADVICE =
   "Set routerID in the BGPPeer to an ID that no other router or node has";
 
 /** Descriptions for users, by "code/subcode" or by code. */
@@ -52,7 +52,7 @@ const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "2/1": "unsupported version",
   "2/2":
     "wrong ASN: check myASN, localASN and peerASN, and the neighbor's remote ASN on the router",
-  "2/3": `bad BGP identifier. ${SET_ROUTER_ID}`,
+  "2/3": `bad BGP identifier. ${ROUTER_ID_ADVICE}`,
   "2/4": "unsupported optional parameter",
   "2/6": "unacceptable hold time",
   "2/7": "unsupported capability",
@@ -85,7 +85,7 @@ export class BgpError extends Error {
 
 /** Whether the reason is a single event, which doesn't explain why later connections fail. */
 export function isTransient({ code, subcode }: Notification): boolean {
-  return code === Reason.shutdown.code && TRANSIENT.includes(subcode);
+  return code === NotificationReason.shutdown.code && TRANSIENT.includes(subcode);
 }
 
 /** The reason in words, with the numbers that routers log. */
@@ -104,7 +104,7 @@ export function decodeNotification(body: Uint8Array): Notification {
   const reader = new ByteReader(body, { clause: "RFC 4271 section 4.5" });
   const reason = { code: reader.u8(), subcode: reader.u8() };
   const hasText =
-    reason.code === Reason.shutdown.code &&
+    reason.code === NotificationReason.shutdown.code &&
     WITH_TEXT.includes(reason.subcode) &&
     reader.remaining > 0;
   const length = hasText ? reader.u8() : 0;

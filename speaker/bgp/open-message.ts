@@ -7,7 +7,7 @@ import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import { DecodeError } from "../wire/decode-error.ts";
-import { BgpError, Reason } from "./notification-message.ts";
+import { BgpError, NotificationReason } from "./notification-message.ts";
 
 export interface OpenMessage {
   /** The four-octet autonomous system number (ASN). */
@@ -124,19 +124,22 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   const reader = new ByteReader(body, { clause: "RFC 4271 section 4.2" });
   const version = reader.u8();
   if (version !== VERSION) {
-    throw new BgpError(`the router speaks BGP version ${version}`, Reason.unsupportedVersion);
+    throw new BgpError(
+      `the router speaks BGP version ${version}`,
+      NotificationReason.unsupportedVersion,
+    );
   }
   const asn = reader.u16();
   const holdTimeSeconds = reader.u16();
   if (holdTimeSeconds === 1 || holdTimeSeconds === 2) {
     throw new BgpError(
       `the router proposes an invalid hold time of ${holdTimeSeconds} s`,
-      Reason.unacceptableHoldTime,
+      NotificationReason.unacceptableHoldTime,
     );
   }
   const identifier = reader.u32();
   if (identifier === 0) {
-    throw new BgpError("the router's BGP identifier is 0.0.0.0", Reason.badIdentifier);
+    throw new BgpError("the router's BGP identifier is 0.0.0.0", NotificationReason.badIdentifier);
   }
   const length = reader.u8();
   const isExtended = isExtendedOpen(body);
@@ -154,7 +157,7 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
     if (type !== CAPABILITIES_PARAMETER) {
       throw new BgpError(
         `the router's OPEN has the unknown parameter ${type}`,
-        Reason.unsupportedParameter,
+        NotificationReason.unsupportedParameter,
       );
     }
     readCapabilities(value, found);

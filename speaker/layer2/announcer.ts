@@ -18,15 +18,15 @@ import { earliest, type Instant, isDue, type Machine } from "../state-machine/ma
 import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
-import { FrameBudget, type FrameLimit } from "./frame-budget.ts";
 import { encodeNeighborMessage } from "./ndp-packet.ts";
+import { TokenBucket, type RateLimit } from "./token-bucket.ts";
 
 /** When an address is announced, in milliseconds after its schedule began. */
 export const ANNOUNCE_SCHEDULE_MS: readonly number[] = [
   0, 50, 500, 1500, 3000, 6000, 12_000, 30_000,
 ];
 /** Announcements of one family that leave one interface. */
-export const ANNOUNCEMENT_LIMIT: FrameLimit = { perSecond: 500, burst: 10 };
+export const ANNOUNCEMENT_LIMIT: RateLimit = { perSecond: 500, burst: 10 };
 
 export type AnnouncerInput =
   /**
@@ -67,7 +67,7 @@ interface Sender {
   readonly mac: MacAddress;
   readonly schedules: Map<string, Schedule>;
   readonly deadlines: Deadlines;
-  readonly budget: FrameBudget;
+  readonly bucket: TokenBucket;
 }
 
 /**
@@ -124,9 +124,9 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
 
   nextTimeout(): Instant | undefined {
     let next: Instant | undefined;
-    for (const { deadlines, budget } of this.#senders.values()) {
+    for (const { deadlines, bucket } of this.#senders.values()) {
       const due = deadlines.next();
-      if (due !== undefined) next = earliest(next, Math.max(due, budget.readyAt()));
+      if (due !== undefined) next = earliest(next, Math.max(due, bucket.readyAt()));
     }
     return next;
   }
@@ -137,7 +137,7 @@ function newSender(mac: MacAddress): Sender {
     mac,
     schedules: new Map(),
     deadlines: new Deadlines(),
-    budget: new FrameBudget(ANNOUNCEMENT_LIMIT),
+    bucket: new TokenBucket(ANNOUNCEMENT_LIMIT),
   };
 }
 
@@ -159,7 +159,7 @@ interface DueAnnouncement {
 /** The addresses to announce now. Announcements above the rate limit stay due for a later call. */
 function popDue(sender: Sender, now: Instant): DueAnnouncement[] {
   const due: DueAnnouncement[] = [];
-  while (isDue(sender.deadlines.next(), now) && sender.budget.trySpend(now)) {
+  while (isDue(sender.deadlines.next(), now) && sender.bucket.trySpend(now)) {
     const address = sender.deadlines.popDue(now);
     if (address === undefined) break;
     const schedule = sender.schedules.get(address);

@@ -9,8 +9,8 @@ import {
   type NeighborMessage,
   type NeighborSolicitation,
 } from "./ndp-packet.ts";
-import { answerNeighbor } from "./ndp-responder.ts";
-import type { Answer, Receiver } from "./responder.ts";
+import { answerSolicitation } from "./ndp-responder.ts";
+import type { ResponderResult, ReceivingInterface } from "./responder.ts";
 
 const OWN = parseMacAddress("02:00:00:00:00:0a");
 const OTHER_OWN = parseMacAddress("02:00:00:00:00:0b");
@@ -34,15 +34,18 @@ const probe: Partial<NeighborSolicitation> = {
   linkLayerAddress: undefined,
 };
 
-const macFor: Receiver["macFor"] = (address) => (address === VIP ? OWN : undefined);
+const macFor: ReceivingInterface["macFor"] = (address) => (address === VIP ? OWN : undefined);
 
-function handle(message: NeighborMessage, receiver: Partial<Receiver> = {}): Answer {
-  return answerNeighbor(encodeNeighborMessage(message), { mac: OWN, macFor, ...receiver });
+function handle(
+  message: NeighborMessage,
+  receiver: Partial<ReceivingInterface> = {},
+): ResponderResult {
+  return answerSolicitation(encodeNeighborMessage(message), { mac: OWN, macFor, ...receiver });
 }
 
 function answerTo(
   change: Partial<NeighborSolicitation>,
-  receiver: Partial<Receiver> = {},
+  receiver: Partial<ReceivingInterface> = {},
 ): NeighborMessage {
   const output = handle({ ...plain, ...change }, receiver);
   if (output.kind !== "frame") throw new Error(`no answer: ${JSON.stringify(output)}`);
@@ -96,7 +99,7 @@ describe("NDP responder", () => {
     expect(answerTo({ linkLayerAddress: named }).ethernetDestination).toBe(expected);
   });
 
-  test.each<[string, NeighborMessage, Partial<Receiver>, object]>([
+  test.each<[string, NeighborMessage, Partial<ReceivingInterface>, object]>([
     [
       "for another station",
       { ...plain, ethernetDestination: OTHER_OWN },
@@ -149,7 +152,7 @@ describe("NDP responder", () => {
   test("does not answer what RFC 4861 wants dropped", () => {
     const bytes = encodeNeighborMessage(plain).slice();
     bytes[21] = 254;
-    expect(answerNeighbor(bytes, { mac: OWN, macFor })).toEqual({
+    expect(answerSolicitation(bytes, { mac: OWN, macFor })).toEqual({
       kind: "dropped",
       reason: "malformed",
     });
@@ -184,7 +187,7 @@ describe("NDP responder", () => {
       .map((change) => encodeNeighborMessage({ ...plain, ...change }));
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 120 }), frame), (bytes) => {
-        const output = answerNeighbor(bytes, { mac: OWN, macFor });
+        const output = answerSolicitation(bytes, { mac: OWN, macFor });
         if (output.kind !== "frame") return;
         const answer = decodeNeighborMessage(output.bytes);
         expect([

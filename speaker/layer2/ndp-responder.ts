@@ -22,12 +22,15 @@ import {
   type NeighborMessage,
   type NeighborSolicitation,
 } from "./ndp-packet.ts";
-import type { Answer, Receiver } from "./responder.ts";
+import type { ResponderResult, ReceivingInterface } from "./responder.ts";
 
 const MULTICAST_PREFIX = "33:33:";
 
 /** The answer to a received frame, which can contain anything. */
-export function answerNeighbor(bytes: Uint8Array, { mac, macFor, tokenFor }: Receiver): Answer {
+export function answerSolicitation(
+  bytes: Uint8Array,
+  { mac, macFor, tokenFor }: ReceivingInterface,
+): ResponderResult {
   let solicitation: NeighborMessage;
   try {
     solicitation = decodeNeighborMessage(bytes);

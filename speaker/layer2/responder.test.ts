@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, type ArpPacket, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import { type Answer, answerArp, type Receiver } from "./responder.ts";
+import { type ResponderResult, answerArp, type ReceivingInterface } from "./responder.ts";
 
 const OWN = parseMacAddress("02:00:00:00:00:0a");
 const OTHER_OWN = parseMacAddress("02:00:00:00:00:0b");
@@ -20,9 +20,12 @@ const plain: ArpPacket = {
   targetProtocolAddress: parseIpAddress(VIP),
 };
 
-const macFor: Receiver["macFor"] = (address) => (address === VIP ? OWN : undefined);
+const macFor: ReceivingInterface["macFor"] = (address) => (address === VIP ? OWN : undefined);
 
-function answerTo(change: Partial<ArpPacket> = {}, receiver: Partial<Receiver> = {}): Answer {
+function answerTo(
+  change: Partial<ArpPacket> = {},
+  receiver: Partial<ReceivingInterface> = {},
+): ResponderResult {
   return answerArp(encodeArpPacket({ ...plain, ...change }), { mac: OWN, macFor, ...receiver });
 }
 
@@ -52,7 +55,7 @@ describe("responder", () => {
     });
   });
 
-  test.each<[string, Partial<ArpPacket>, Partial<Receiver>, object]>([
+  test.each<[string, Partial<ArpPacket>, Partial<ReceivingInterface>, object]>([
     ["for another station", { ethernetDestination: OTHER_OWN }, {}, { reason: "notForUs" }],
     [
       "by multicast",

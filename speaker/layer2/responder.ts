@@ -18,7 +18,7 @@ import { BROADCAST_MAC, type MacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, type ArpPacket, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 
 /** The interface that received a frame. */
-export interface Receiver {
+export interface ReceivingInterface {
   readonly mac: MacAddress;
   /**
    * The MAC address to answer with for an address (canonical text): the interface's MAC, or the
@@ -69,10 +69,10 @@ interface Dropped {
   readonly address?: string;
 }
 
-export type Answer = Reply | Dropped;
+export type ResponderResult = Reply | Dropped;
 
 /** The answer to a received frame, which can contain anything. */
-export function answerArp(bytes: Uint8Array, receiver: Receiver): Answer {
+export function answerArp(bytes: Uint8Array, receiver: ReceivingInterface): ResponderResult {
   try {
     return answerTo(decodeArpPacket(bytes), receiver);
   } catch (error) {
@@ -81,7 +81,10 @@ export function answerArp(bytes: Uint8Array, receiver: Receiver): Answer {
   }
 }
 
-function answerTo(request: ArpPacket, { mac, macFor, tokenFor }: Receiver): Answer {
+function answerTo(
+  request: ArpPacket,
+  { mac, macFor, tokenFor }: ReceivingInterface,
+): ResponderResult {
   if (request.operation !== ArpOperation.request) return { kind: "dropped", reason: "notRequest" };
   if (request.ethernetDestination !== BROADCAST_MAC && request.ethernetDestination !== mac) {
     return { kind: "dropped", reason: "notForUs" };

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from "node:v8";
 
 /** Configures V8's optimizing compilers for all threads. Call it with `collectGarbageEarly`. */
-export function compileLess(): void {
+export function limitJitCompilation(): void {
   // An idle speaker needs 5 MB less memory without TurboFan, and no more CPU time. Under load, the
   // code of the other compilers takes about a tenth more CPU time.
   setFlagsFromString("--no-turbofan");

@@ -3,7 +3,7 @@
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import {
-  checked,
+  checkErrno,
   close,
   errnoName,
   hostByteOrder,
@@ -55,7 +55,7 @@ const nameLength = new Uint32Array(1);
 const integer = new Int32Array(1);
 
 /** The received message, and its sender. */
-export interface Received extends IpEndpoint {
+export interface ReceivedFrom extends IpEndpoint {
   readonly length: number;
 }
 
@@ -69,7 +69,10 @@ export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"):
   const type = SOCKET_TYPES[kind];
   const icmpProtocol = isIpv6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP;
   const protocol = kind === "icmp" ? icmpProtocol : 0;
-  const fd = checked("socket", libc().socket(familyNumber(address), type | SOCK_FLAGS, protocol));
+  const fd = checkErrno(
+    "socket",
+    libc().socket(familyNumber(address), type | SOCK_FLAGS, protocol),
+  );
   try {
     // Make "::" mean IPv6 only, whatever the host's default is.
     if (isIpv6 && kind !== "icmp") {
@@ -91,7 +94,7 @@ interface SocketOption {
 
 /** Sets any option of a socket. */
 export function setOption(fd: number, { level, name, value }: SocketOption): void {
-  checked("setsockopt", libc().setsockopt(fd, level, name, value, value.byteLength));
+  checkErrno("setsockopt", libc().setsockopt(fd, level, name, value, value.byteLength));
 }
 
 /**
@@ -111,7 +114,7 @@ export function changeIpv6Group(
     .u32(options.interfaceIndex)
     .finish();
   const name = change === "join" ? IPV6_JOIN_GROUP : IPV6_LEAVE_GROUP;
-  checked("setsockopt", libc().setsockopt(fd, IPPROTO_IPV6, name, request, request.length));
+  checkErrno("setsockopt", libc().setsockopt(fd, IPPROTO_IPV6, name, request, request.length));
 }
 
 /** Restricts a socket to one interface or VRF. */
@@ -141,13 +144,13 @@ export function setResetOnClose(fd: number): void {
 /** @throws SysError EADDRINUSE, EADDRNOTAVAIL, EACCES */
 export function bindIp(fd: number, endpoint: IpEndpoint): void {
   const address = encodeSocketAddress(endpoint, hostByteOrder);
-  checked("bind", libc().bind(fd, address, address.length));
+  checkErrno("bind", libc().bind(fd, address, address.length));
 }
 
 /** The address that the socket is bound to. */
 export function localEndpoint(fd: number): IpEndpoint {
   nameLength[0] = nameBuffer.length;
-  checked("getsockname", libc().getsockname(fd, nameBuffer, nameLength));
+  checkErrno("getsockname", libc().getsockname(fd, nameBuffer, nameLength));
   return decodeNameBuffer();
 }
 
@@ -170,7 +173,7 @@ export function connectIp(fd: number, endpoint: IpEndpoint): void {
 /** @throws SysError if the connection has failed. The kernel reports each error only once */
 export function connectionState(fd: number): "pending" | "connected" {
   nameLength[0] = integer.byteLength;
-  checked("getsockopt", libc().getsockopt(fd, SOL_SOCKET, SO_ERROR, integer, nameLength));
+  checkErrno("getsockopt", libc().getsockopt(fd, SOL_SOCKET, SO_ERROR, integer, nameLength));
   const errno = integer[0] ?? 0;
   if (errno !== 0) throw new SysError({ code: errnoName(errno), syscall: "connect" });
   nameLength[0] = nameBuffer.length;
@@ -188,11 +191,14 @@ export function connectionState(fd: number): "pending" | "connected" {
  */
 export function sendToIp(fd: number, bytes: Uint8Array, endpoint: IpEndpoint): void {
   const address = encodeSocketAddress(endpoint, hostByteOrder);
-  checked("sendto", libc().sendto(fd, bytes, bytes.length, MSG_DONTWAIT, address, address.length));
+  checkErrno(
+    "sendto",
+    libc().sendto(fd, bytes, bytes.length, MSG_DONTWAIT, address, address.length),
+  );
 }
 
 /** Receives one datagram into `buffer`, cut to its length. Undefined if there is none. */
-export function receiveFromIp(fd: number, buffer: Uint8Array): Received | undefined {
+export function receiveFromIp(fd: number, buffer: Uint8Array): ReceivedFrom | undefined {
   nameLength[0] = nameBuffer.length;
   const length = libc().recvfrom(fd, buffer, buffer.length, MSG_DONTWAIT, nameBuffer, nameLength);
   if (length >= 0) return { length, ...decodeNameBuffer() };

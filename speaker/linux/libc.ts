@@ -177,7 +177,7 @@ export function errnoName(errno: number): string {
  *
  * @throws SysError
  */
-export function checked(syscall: string, result: number): number {
+export function checkErrno(syscall: string, result: number): number {
   if (result < 0) throw new SysError({ code: lastErrno(), syscall });
   return result;
 }
@@ -187,12 +187,12 @@ export function checked(syscall: string, result: number): number {
  * Needs CAP_NET_RAW.
  */
 export function openPacketDescriptor(): number {
-  return checked("socket", libc().socket(AF_PACKET, SOCK_RAW | SOCK_FLAGS, 0));
+  return checkErrno("socket", libc().socket(AF_PACKET, SOCK_RAW | SOCK_FLAGS, 0));
 }
 
 /** A NETLINK_ROUTE socket. Non-blocking. */
-export function openRouteDescriptor(): number {
-  return checked("socket", libc().socket(AF_NETLINK, SOCK_RAW | SOCK_FLAGS, NETLINK_ROUTE));
+export function openNetlinkDescriptor(): number {
+  return checkErrno("socket", libc().socket(AF_NETLINK, SOCK_RAW | SOCK_FLAGS, NETLINK_ROUTE));
 }
 
 /** Binds a packet socket to one interface and one EtherType. From then on, it receives frames. */
@@ -206,26 +206,26 @@ export function bindPacket(
       : options.etherType;
   const address = new ByteWriter(SOCKADDR_LL_LENGTH, hostByteOrder);
   address.u16(AF_PACKET).u16(networkOrder).u32(options.interfaceIndex).align(SOCKADDR_LL_LENGTH);
-  checked("bind", libc().bind(fd, address.finish(), SOCKADDR_LL_LENGTH));
+  checkErrno("bind", libc().bind(fd, address.finish(), SOCKADDR_LL_LENGTH));
 }
 
 /** Subscribes a netlink socket to the multicast groups in a mask. The kernel picks the port ID. */
-export function bindRoute(fd: number, groups: number): void {
+export function bindNetlink(fd: number, groups: number): void {
   const address = new ByteWriter(SOCKADDR_NL_LENGTH, hostByteOrder);
   address.u16(AF_NETLINK).u16(0).u32(0).u32(groups);
-  checked("bind", libc().bind(fd, address.finish(), SOCKADDR_NL_LENGTH));
+  checkErrno("bind", libc().bind(fd, address.finish(), SOCKADDR_NL_LENGTH));
 }
 
 /** Makes the kernel drop messages for which the program returns 0. */
 export function attachFilter(fd: number, program: readonly BpfInstruction[]): void {
   // struct sock_fprog: a 16-bit count, then an aligned pointer.
   const fprog = [{ len: program.length, filter: program }];
-  checked("setsockopt", libc().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, 16));
+  checkErrno("setsockopt", libc().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, 16));
 }
 
 /** Sets SO_RCVBUF. The kernel doubles the value, and caps it at net.core.rmem_max. */
 export function setReceiveBuffer(fd: number, bytes: number): void {
-  checked("setsockopt", libc().setInteger(fd, SOL_SOCKET, SO_RCVBUF, [bytes], 4));
+  checkErrno("setsockopt", libc().setInteger(fd, SOL_SOCKET, SO_RCVBUF, [bytes], 4));
 }
 
 /** Receives one message, truncated to `buffer`. Returns its length, or undefined if none. */
@@ -239,14 +239,14 @@ export function receive(fd: number, buffer: Uint8Array): number | undefined {
 
 /** Sends one message on a bound socket. A full queue fails with EAGAIN or ENOBUFS. */
 export function send(fd: number, bytes: Uint8Array): void {
-  checked("send", libc().send(fd, bytes, bytes.length, MSG_DONTWAIT));
+  checkErrno("send", libc().send(fd, bytes, bytes.length, MSG_DONTWAIT));
 }
 
 /** Sends one netlink message to the kernel. */
 export function sendToKernel(fd: number, bytes: Uint8Array): void {
   const address = new ByteWriter(SOCKADDR_NL_LENGTH, hostByteOrder);
   address.u16(AF_NETLINK).u16(0).u32(0).u32(0);
-  checked(
+  checkErrno(
     "sendto",
     libc().sendto(fd, bytes, bytes.length, MSG_DONTWAIT, address.finish(), SOCKADDR_NL_LENGTH),
   );
@@ -306,7 +306,7 @@ export class PollSet {
 
 /** Opens a non-blocking eventfd. Writing 8 bytes makes it readable until it's read. */
 export function openEventDescriptor(): number {
-  return checked("eventfd", libc().eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+  return checkErrno("eventfd", libc().eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
 }
 
 /** Reads at most `buffer.length` bytes. Undefined if there are none. */
@@ -320,12 +320,12 @@ export function read(fd: number, buffer: Uint8Array): number | undefined {
 
 /** Closes a descriptor. */
 export function close(fd: number): void {
-  checked("close", libc().close(fd));
+  checkErrno("close", libc().close(fd));
 }
 
 /** Moves the calling thread, and the threads that it starts later, into a network namespace. */
 export function enterNetworkNamespace(fd: number): void {
-  checked("setns", libc().setns(fd, CLONE_NEWNET));
+  checkErrno("setns", libc().setns(fd, CLONE_NEWNET));
 }
 
 /**

@@ -39,7 +39,7 @@ export interface PacketThreadHandle {
    * Milliseconds since the thread last showed that it is alive. After more than about a second, the
    * thread is stuck.
    */
-  lastTurnAgoMs(): number;
+  lastIterationAgoMs(): number;
   /** Stops the thread, by force after STOP_TIMEOUT_MS. Messages still arrive until it has ended. */
   stop(options: { readonly handsOver: boolean }): Promise<void>;
 }
@@ -103,7 +103,7 @@ class PacketThread implements PacketThreadHandle {
     }
   }
 
-  lastTurnAgoMs(): number {
+  lastIterationAgoMs(): number {
     return this.#heartbeat.lastBeatAgoMs();
   }
 

@@ -80,7 +80,7 @@ class End {
     );
   }
 
-  turn(now: number): void {
+  runIteration(now: number): void {
     for (const fd of this.poller.wait(0)) if (this.io.uses(fd)) this.io.ready(fd, now);
     if ((this.io.nextTimeout() ?? Infinity) <= now) this.io.timeout(now);
   }
@@ -100,7 +100,7 @@ const watch = (address: string, change: Partial<BfdPeer> = {}): BfdPeer => ({
 });
 
 function run(ms: number, ends: readonly End[] = [node, router]): void {
-  for (const until = now + ms; now < until; now += 5) for (const end of ends) end.turn(now);
+  for (const until = now + ms; now < until; now += 5) for (const end of ends) end.runIteration(now);
 }
 
 beforeEach(() => {

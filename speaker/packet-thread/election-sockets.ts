@@ -40,7 +40,7 @@ export interface ElectionSocketsOptions {
  * Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping
  * takes up to 0.2 ms.
  */
-const MAX_DATAGRAMS_PER_TURN = 16;
+const MAX_DATAGRAMS_PER_ITERATION = 16;
 
 export class ElectionSockets implements ElectionIo {
   readonly #system: ElectionSocketsSystem;
@@ -61,11 +61,11 @@ export class ElectionSockets implements ElectionIo {
     this.#system = system;
     this.#failures = new NetworkFailures(system);
     this.#port = endpoint.port;
-    this.#udp = opening("UDP", endpoint, () => system.openUdpSocket(endpoint));
+    this.#udp = openOrExplain("UDP", endpoint, () => system.openUdpSocket(endpoint));
     try {
       const proberOptions = { endpoint, identifier: options.icmpIdentifier };
       const proberSystem = { ...system, failures: this.#failures };
-      this.#prober = opening(
+      this.#prober = openOrExplain(
         "ICMP",
         endpoint,
         () => new LivenessProber(proberOptions, proberSystem),
@@ -96,7 +96,7 @@ export class ElectionSockets implements ElectionIo {
    */
   drain(): ElectionInput[] {
     const inputs: ElectionInput[] = [];
-    while (inputs.length < MAX_DATAGRAMS_PER_TURN) {
+    while (inputs.length < MAX_DATAGRAMS_PER_ITERATION) {
       try {
         const received = this.#udp.receive(this.#buffer);
         if (received === undefined) break;
@@ -149,7 +149,7 @@ export class ElectionSockets implements ElectionIo {
 }
 
 /** Opens a socket, and adds an explanation to the system's error if that fails. */
-function opening<Socket>(protocol: string, endpoint: IpEndpoint, open: () => Socket): Socket {
+function openOrExplain<Socket>(protocol: string, endpoint: IpEndpoint, open: () => Socket): Socket {
   try {
     return open();
   } catch (error) {

@@ -9,12 +9,12 @@ import { ByteWriter } from "../wire/byte-writer.ts";
 import { DecodeError } from "../wire/decode-error.ts";
 import { internetChecksum } from "../wire/internet-checksum.ts";
 import {
-  type Attempt,
+  type TcpAttempt,
   decodeIpFrame,
   decodeTcpAnswer,
   encodeIpFrame,
   encodeTcpFrame,
-  type Link,
+  type EthernetAddresses,
   setChecksum,
   SYN,
 } from "../wire/tcp-frame.ts";
@@ -31,16 +31,19 @@ const ICMP = {
 const ECHO_LENGTH = 8;
 
 /** The echo request uses `sourcePort` as its identifier, and the low 16 bits of `sequence`. */
-export type HostCheck = Pick<Attempt, "source" | "target" | "sourcePort" | "sequence">;
+export type HostCheck = Pick<TcpAttempt, "source" | "target" | "sourcePort" | "sequence">;
 
-export function encodeHostCheck(check: HostCheck, link: Link): Uint8Array[] {
+export function encodeHostCheck(check: HostCheck, link: EthernetAddresses): Uint8Array[] {
   return [
     encodeEcho(check, link),
     encodeTcpFrame({ ...check, port: DISCARD_PORT, hops: HOPS }, SYN, link),
   ];
 }
 
-function encodeEcho({ source, target, sourcePort, sequence }: HostCheck, link: Link): Uint8Array {
+function encodeEcho(
+  { source, target, sourcePort, sequence }: HostCheck,
+  link: EthernetAddresses,
+): Uint8Array {
   const { protocol, request } = ICMP[target.family];
   const payload = new ByteWriter(ECHO_LENGTH)
     .u8(request)

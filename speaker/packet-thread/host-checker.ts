@@ -42,7 +42,7 @@ export const ANSWER_WITHIN_MS = 5_000;
 /** Checks per millisecond. The answers to a larger burst could overflow the socket's buffer. */
 export const CHECKS_PER_BATCH = 32;
 /** Each check can have two answers. Reading twice as many frames lets the thread catch up. */
-const MAX_FRAMES_PER_TURN = 4 * CHECKS_PER_BATCH;
+const MAX_FRAMES_PER_ITERATION = 4 * CHECKS_PER_BATCH;
 /** Bytes kept of a frame. Enough for the headers of Ethernet, IP, and TCP. */
 const FRAME_BYTES = 128;
 
@@ -102,7 +102,7 @@ export class HostChecker implements LoopPart {
       return check?.interfaceIndexes.includes(open.interfaceIndex) === true ? check : undefined;
     };
     try {
-      for (let count = 0; count < MAX_FRAMES_PER_TURN; count++) {
+      for (let count = 0; count < MAX_FRAMES_PER_ITERATION; count++) {
         const length = open.socket.receive(this.#buffer);
         if (length === undefined) break;
         const frame = this.#buffer.subarray(0, length);

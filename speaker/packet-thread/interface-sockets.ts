@@ -2,12 +2,13 @@
  * The interfaces of this node that can announce, each with an ARP socket. An interface with an IPv6
  * address also has a socket for NDP. Sockets are opened when an interface becomes usable
  * and closed when it no longer is. The frames go to `Layer2Driver`, which answers requests, and to
- * `NetworkWatch`. Failures of the network are counted and never thrown.
+ * `ConnectivityMonitor`. Failures of the network are counted and never thrown.
  */
 
 import { familyOf, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { FromPacketThread, GatewayRoute } from "../both-threads/thread-protocol.ts";
 import type { AddressReply, ElectionInput } from "../election/election-protocol.ts";
+import { ConnectivityMonitor, type OutgoingFrame } from "../layer2/connectivity-monitor.ts";
 import { withInterfaceRoles } from "../layer2/interface-roles.ts";
 import { encodeNeighborRequest, subnetsOf } from "../layer2/neighbor-frames.ts";
 import {
@@ -15,7 +16,6 @@ import {
   networkInterfaces,
   sameNetworkInterfaces,
 } from "../layer2/network-interface.ts";
-import { NetworkWatch, type OutgoingFrame } from "../layer2/network-watch.ts";
 import type { InterfaceMonitor } from "../linux/network/interfaces.ts";
 import type { Poller } from "../linux/poll.ts";
 import type { PacketSocket } from "../linux/sockets/packet-socket.ts";
@@ -69,7 +69,7 @@ export class InterfaceSockets implements LoopPart {
   readonly layer2: Layer2Driver;
   readonly #system: InterfaceSocketsSystem;
   readonly #options: InterfaceSocketsOptions;
-  readonly #watch = new NetworkWatch();
+  readonly #connectivity = new ConnectivityMonitor();
   /** By interface, one map for ARP and one for NDP. */
   readonly #sockets: Readonly<Record<IpFamily, Map<number, PacketSocket>>> = {
     IPv4: new Map(),
@@ -93,7 +93,8 @@ export class InterfaceSockets implements LoopPart {
       send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }),
       isOwnMac: (mac) => this.#interfaces.some((each) => each.mac === mac),
       gatewayRole: (address, mac) => this.#gatewayRole(address, mac),
-      kernelAnswers: (address) => this.#mayHave(address) && system.kernelAnswersForAllInterfaces(),
+      kernelAnswers: (address) =>
+        this.#mayHaveAddress(address) && system.kernelAnswersForAllInterfaces(),
     });
     system.poller.add(system.interfaces.fd);
   }
@@ -109,7 +110,7 @@ export class InterfaceSockets implements LoopPart {
 
   ready(fd: number, now: Instant): ElectionInput[] {
     if (fd === this.#system.interfaces.fd) {
-      return this.#system.interfaces.update() ? this.apply("interfaces") : [];
+      return this.#system.interfaces.update() ? this.syncSockets("interfaces") : [];
     }
     const at = this.#byFd.get(fd);
     const socket = at === undefined ? undefined : this.#sockets[at.family].get(at.interfaceIndex);
@@ -128,7 +129,7 @@ export class InterfaceSockets implements LoopPart {
       if (length === undefined) break;
       const bytes = this.#buffer.subarray(0, length);
       inputs.push(...this.layer2.frame(at.interfaceIndex, bytes));
-      if (this.#watch.frame(at.interfaceIndex, bytes, now)) {
+      if (this.#connectivity.frame(at.interfaceIndex, bytes, now)) {
         inputs.push({ kind: "frame" });
       }
     }
@@ -136,12 +137,12 @@ export class InterfaceSockets implements LoopPart {
   }
 
   timeout(now: Instant): ElectionInput[] {
-    if (isDue(this.#watch.nextTimeout(), now)) this.probeGateway(now);
+    if (isDue(this.#connectivity.nextTimeout(), now)) this.probeGateway(now);
     return this.layer2.timeout();
   }
 
   nextTimeout(): Instant | undefined {
-    return earliest(this.layer2.nextTimeout(), this.#watch.nextTimeout());
+    return earliest(this.layer2.nextTimeout(), this.#connectivity.nextTimeout());
   }
 
   close(): void {
@@ -151,12 +152,12 @@ export class InterfaceSockets implements LoopPart {
 
   /** Probes the default gateway, to find out whether the network works. */
   probeGateway(now: Instant): void {
-    for (const frame of this.#watch.probeGateway(now)) this.#send(frame);
+    for (const frame of this.#connectivity.probeGateway(now)) this.#send(frame);
   }
 
   /** Conflict detection: sends an ARP request or a neighbor solicitation for the address. */
   probe(address: string, interfaces: readonly NetworkInterface[], to?: string): void {
-    this.layer2.probed(address);
+    this.layer2.recordProbe(address);
     for (const { index, mac, addresses = [] } of interfaces) {
       const sameFamily = addresses.filter((own) => familyOf(own.address) === familyOf(address));
       const bytes = encodeNeighborRequest({
@@ -177,7 +178,7 @@ export class InterfaceSockets implements LoopPart {
   }
 
   /** Opens and closes sockets to match the interfaces, and reports any change. */
-  apply(kind: "started" | "interfaces"): ElectionInput[] {
+  syncSockets(kind: "started" | "interfaces"): ElectionInput[] {
     const { nodeAddress, exclude } = this.#options;
     const opened = networkInterfaces(this.#system.interfaces.links(), exclude).map((link) =>
       link.usable ? this.#open(link) : link,
@@ -190,13 +191,13 @@ export class InterfaceSockets implements LoopPart {
     if (kind === "interfaces" && sameNetworkInterfaces(this.#interfaces, current)) return [];
     this.#interfaces = current;
     this.layer2.keepClientsOf(new Set(current.map(({ index }) => index)));
-    this.#watch.setInterfaces(usable);
+    this.#connectivity.setInterfaces(usable);
     this.#chooseGateway();
     this.#system.post({ kind, interfaces: current });
     return [{ kind: "interfaces", interfaces: current }];
   }
 
-  #mayHave(address: string): boolean {
+  #mayHaveAddress(address: string): boolean {
     return this.#interfaces.some(({ name, addresses = [] }) => {
       return name === IPVS_INTERFACE || addresses.some((own) => own.address === address);
     });
@@ -204,7 +205,7 @@ export class InterfaceSockets implements LoopPart {
 
   #gatewayRole(address: string, mac: string): AddressReply["gateway"] {
     if (this.#gateways.some((gateway) => gateway.address === address)) return "owner";
-    return mac === this.#watch.gatewayMac ? "proxy" : undefined;
+    return mac === this.#connectivity.gatewayMac ? "proxy" : undefined;
   }
 
   #chooseGateway(): void {
@@ -214,7 +215,7 @@ export class InterfaceSockets implements LoopPart {
       );
       return interfaces.map(({ index }) => ({ interfaceIndex: index, address }));
     });
-    this.#watch.setGateway(found[0]);
+    this.#connectivity.setGateway(found[0]);
   }
 
   /** Sends a frame. Returns false if it wasn't sent, and counts any system error. */
@@ -238,7 +239,7 @@ export class InterfaceSockets implements LoopPart {
   #reopen(at: FamilyInterface): ElectionInput[] {
     this.#close(at);
     this.#system.interfaces.refresh();
-    return this.apply("interfaces");
+    return this.syncSockets("interfaces");
   }
 
   /** Opens the missing sockets of an interface, and reports its MAC address. */
@@ -278,7 +279,7 @@ export class InterfaceSockets implements LoopPart {
         return false;
       }
     }
-    this.layer2.up(at, parseMacAddress(mac));
+    this.layer2.interfaceUp(at, parseMacAddress(mac));
     return true;
   }
 
@@ -295,6 +296,6 @@ export class InterfaceSockets implements LoopPart {
     this.#byFd.delete(socket.fd);
     this.#system.poller.remove(socket.fd);
     socket.close();
-    this.layer2.down(at);
+    this.layer2.interfaceDown(at);
   }
 }

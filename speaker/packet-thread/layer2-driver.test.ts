@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import type { Answer } from "../election/election-protocol.ts";
-import { decodeAddressClaim } from "../layer2/address-claim.ts";
+import { decodeAddressBinding } from "../layer2/address-binding.ts";
 import { encodeNeighborRequest, subnetOf } from "../layer2/neighbor-frames.ts";
 import { createProbeToken } from "../layer2/probe-token.ts";
 import { LOOKUP_LIMIT, MAX_CLIENTS, ROUTE_LIFETIME_MS } from "../layer2/reverse-path.ts";
@@ -54,7 +54,10 @@ class AnnouncingNode {
       warn() {},
     });
     for (const { index, mac } of [ETH0, SHIM]) {
-      this.#driver.up({ family: this.#vip.family, interfaceIndex: index }, parseMacAddress(mac));
+      this.#driver.interfaceUp(
+        { family: this.#vip.family, interfaceIndex: index },
+        parseMacAddress(mac),
+      );
     }
   }
 
@@ -90,7 +93,7 @@ class AnnouncingNode {
 
   #record(index: number, bytes: Uint8Array): boolean {
     const { name, mac } = index === ETH0.index ? ETH0 : SHIM;
-    expect(decodeAddressClaim(bytes, this.#vip.family)?.mac).toBe(mac);
+    expect(decodeAddressBinding(bytes, this.#vip.family)?.mac).toBe(mac);
     const isUnicast = macAddressFromBytes(bytes.subarray(0, 6)) === CLIENT_MAC;
     this.#sent.push(`${name} to ${isUnicast ? "client" : "all"}`);
     return true;

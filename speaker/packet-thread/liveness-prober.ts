@@ -40,7 +40,7 @@ const CONNECT_WITHIN_MS = 300;
 /** Maximum number of concurrent TCP probes. */
 export const MAX_CONNECTIONS = 64;
 /** Echo replies read per turn. */
-const MAX_REPLIES_PER_TURN = 256;
+const MAX_REPLIES_PER_ITERATION = 256;
 
 type Answer = Extract<ElectionInput, { kind: "kernelAlive" }>;
 
@@ -155,7 +155,7 @@ export class LivenessProber {
   #receiveReplies(): Answer[] {
     const answers: Answer[] = [];
     try {
-      while (answers.length < MAX_REPLIES_PER_TURN) {
+      while (answers.length < MAX_REPLIES_PER_ITERATION) {
         const address = this.#icmp.receive();
         if (address === undefined) break;
         answers.push({ kind: "kernelAlive", address });

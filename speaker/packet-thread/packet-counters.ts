@@ -17,7 +17,7 @@ export class PacketCounters {
   readonly #dropped = new Map<string, number>();
 
   /** Starts to count for the address. Counters that already exist continue. */
-  watch(address: string): void {
+  startCounting(address: string): void {
     if (!this.#addresses.has(address)) {
       this.#addresses.set(address, { requestsReceived: 0, responsesSent: 0, gratuitousSent: 0 });
     }

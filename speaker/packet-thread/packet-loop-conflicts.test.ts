@@ -6,17 +6,17 @@ import { seededRandom } from "../../lib/runtime/random.ts";
 import { ForwardingWait, WAIT_AT_MOST_MS } from "../both-threads/forwarding-wait.ts";
 import type { PacketThreadMessage } from "../both-threads/table-queue.ts";
 import type { ElectionInput, ElectionOutput } from "../election/election-protocol.ts";
-import { type AddressClaim, decodeAddressClaim } from "../layer2/address-claim.ts";
+import { type AddressBinding, decodeAddressBinding } from "../layer2/address-binding.ts";
 import {
   ANNOUNCE_SCHEDULE_MS,
   ANNOUNCEMENT_LIMIT,
   gratuitousArp,
   unsolicitedAdvertisement,
 } from "../layer2/announcer.ts";
-import { answerNeighbor } from "../layer2/ndp-responder.ts";
+import { answerSolicitation } from "../layer2/ndp-responder.ts";
 import { encodeNeighborRequest, subnetsOf } from "../layer2/neighbor-frames.ts";
 import { createProbeToken, decodeLeaderToken, encodeLeaderToken } from "../layer2/probe-token.ts";
-import { answerArp, type Receiver } from "../layer2/responder.ts";
+import { answerArp, type ReceivingInterface } from "../layer2/responder.ts";
 import { FakeInterfaceMonitor } from "../linux/network/interfaces-fake.ts";
 import { FakePoller } from "../linux/poll-fake.ts";
 import { type FakePacketSocket, FakePacketNetwork } from "../linux/sockets/packet-socket-fake.ts";
@@ -115,10 +115,10 @@ class LoopWithHost {
   /** Runs a turn every 10 ms. */
   run(ms = 0): void {
     const end = this.now + ms;
-    this.#loop.turn();
+    this.#loop.runIteration();
     while (this.now < end) {
       this.now += 10;
-      this.#loop.turn();
+      this.#loop.runIteration();
     }
   }
 
@@ -152,13 +152,13 @@ class LoopWithHost {
     );
   }
 
-  claims(): AddressClaim[] {
-    return this.sent().flatMap((frame) => decodeAddressClaim(frame, this.#family) ?? []);
+  claims(): AddressBinding[] {
+    return this.sent().flatMap((frame) => decodeAddressBinding(frame, this.#family) ?? []);
   }
 
   /** The other host's reply to a request. */
-  replyTo(request: Uint8Array | undefined, tokenFor?: Receiver["tokenFor"]): Uint8Array {
-    const respond = this.#family === "IPv4" ? answerArp : answerNeighbor;
+  replyTo(request: Uint8Array | undefined, tokenFor?: ReceivingInterface["tokenFor"]): Uint8Array {
+    const respond = this.#family === "IPv4" ? answerArp : answerSolicitation;
     const receiver = {
       mac: OTHER_MAC,
       macFor: () => OTHER_MAC,

@@ -100,8 +100,8 @@ beforeEach(() => {
   });
 });
 
-function turns(loop: PacketLoop, count = 3): void {
-  for (let turn = 0; turn < count; turn++) loop.turn();
+function runIterations(loop: PacketLoop, count = 3): void {
+  for (let iteration = 0; iteration < count; iteration++) loop.runIteration();
 }
 
 function received(): NeighborMessage[] {
@@ -143,7 +143,7 @@ const ANSWER = `advertisement ${VIP} solicited to ${CLIENT_MAC}`;
 
 function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters" }> {
   messages.push({ kind: "collect" });
-  turns(loop, 2);
+  runIterations(loop, 2);
   const message = posted.findLast(({ kind }) => kind === "counters");
   if (message?.kind !== "counters") throw new Error("no counters");
   return message;
@@ -151,15 +151,15 @@ function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters
 
 test("sends unsolicited advertisements on schedule, answers, and counts both", () => {
   const loop = start(eth0);
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect(posted.filter(({ kind }) => kind === "warning")).toEqual([]);
   expect(advertisements()).toEqual([UNSOLICITED]);
-  turns(loop, 3);
+  runIterations(loop, 3);
   expect(now).toBe(1000);
   expect(advertisements()).toEqual([UNSOLICITED, UNSOLICITED]);
   sendRequest();
   sendRequest("fd00::81");
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect(advertisements()).toEqual([ANSWER]);
   expect(counters(loop)).toMatchObject({
     addresses: [{ address: VIP, requestsReceived: 1, responsesSent: 1, gratuitousSent: 3 }],
@@ -169,24 +169,24 @@ test("sends unsolicited advertisements on schedule, answers, and counts both", (
 
 test("an interface starts NDP and announces only when it gets an IPv6 address", () => {
   const loop = start(withoutIpv6);
-  turns(loop, 5);
+  runIterations(loop, 5);
   expect(posted.filter(({ kind }) => kind === "warning")).toMatchObject([
     { event: "ipv6NotAnnounced", fields: { address: VIP } },
   ]);
   expect([...sockets.keys()]).toEqual(["IPv4"]);
   expect(advertisements()).toEqual([]);
   interfaces.set([eth0]);
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect([...sockets.keys()]).toEqual(["IPv4", "IPv6"]);
   expect(advertisements()).toEqual([UNSOLICITED]);
   sendRequest();
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect(advertisements()).toContain(ANSWER);
   interfaces.set([withoutIpv6]);
-  turns(loop, 1);
+  runIterations(loop, 1);
   received();
   sendRequest();
-  turns(loop, 10);
+  runIterations(loop, 10);
   expect(advertisements()).toEqual([]);
   expect(poller.descriptors.has(sockets.get("IPv6")?.fd ?? 0)).toBe(false);
 });
@@ -194,7 +194,7 @@ test("an interface starts NDP and announces only when it gets an IPv6 address", 
 test("an interface that loses IPv6 while its socket opens counts as IPv4 only", () => {
   openError = new SysError({ code: "ENODEV", syscall: "bind" });
   const loop = start(eth0);
-  turns(loop, 2);
+  runIterations(loop, 2);
   expect(posted[0]).toMatchObject({
     kind: "started",
     interfaces: [{ name: "eth0", usable: true }],
@@ -205,35 +205,35 @@ test("an interface that loses IPv6 while its socket opens counts as IPv4 only", 
 
 test("a new MAC of the interface is announced", () => {
   const loop = start(eth0);
-  turns(loop, 10);
+  runIterations(loop, 10);
   received();
   const other = parseMacAddress("02:00:00:00:00:bb");
   interfaces.set([{ ...eth0, mac: other }]);
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect(received()).toMatchObject([{ ethernetSource: other, linkLayerAddress: other }]);
 });
 
 test("addresses leave with their interface, and are announced when it returns", () => {
   const loop = start(eth0);
-  turns(loop, 10);
+  runIterations(loop, 10);
   received();
   interfaces.set([{ ...withoutIpv6, carrier: false }]);
-  turns(loop, 1);
+  runIterations(loop, 1);
   sendRequest();
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect(advertisements()).toEqual([]);
   interfaces.set([eth0]);
-  turns(loop, 1);
+  runIterations(loop, 1);
   expect(advertisements()).toEqual([UNSOLICITED]);
 });
 
 test("removing a row withdraws its address", () => {
   const loop = start(eth0);
-  turns(loop, 10);
+  runIterations(loop, 10);
   received();
   messages.push({ kind: "slice", upsert: [], remove: [VIP], isLast: false });
-  turns(loop, 2);
+  runIterations(loop, 2);
   sendRequest();
-  turns(loop, 5);
+  runIterations(loop, 5);
   expect(advertisements()).toEqual([]);
 });

@@ -13,7 +13,7 @@ import {
   decodeArpPacket,
   encodeArpPacket,
 } from "../layer2/arp-packet.ts";
-import { MIN_GATEWAY_INTERVAL_MS } from "../layer2/network-watch.ts";
+import { MIN_GATEWAY_INTERVAL_MS } from "../layer2/connectivity-monitor.ts";
 import { FakeInterfaceMonitor } from "../linux/network/interfaces-fake.ts";
 import type { Link } from "../linux/network/interfaces.ts";
 import { FakePoller } from "../linux/poll-fake.ts";
@@ -133,7 +133,7 @@ beforeEach(() => {
       electionIo,
     },
   );
-  loop.turn();
+  loop.runIteration();
   story = [];
   posted.length = 0;
   elector.inputs.length = 0;
@@ -147,7 +147,7 @@ function datagram(): ElectionInput {
 function conclude(...outputs: readonly ElectionOutput[]): boolean {
   elector.script.set("datagram", outputs);
   electionIo.waiting.push(datagram());
-  return loop.turn();
+  return loop.runIteration();
 }
 
 function sendRequest(address = VIP): void {
@@ -198,7 +198,7 @@ describe("loop with membership", () => {
     electionIo.waiting.push(datagram());
     elector.deadline = now;
     messages.push({ kind: "synced", isSynced: true });
-    loop.turn();
+    loop.runIteration();
     // The client's own frame, received for the first time.
     expect(story).toEqual(["datagram", "timeout", "frame", "synced"]);
     expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
@@ -227,7 +227,7 @@ describe("loop with membership", () => {
     elector.handle = () => [{ kind: "probeKernel", address: PEER.address }];
     electionIo.replies.set("probeKernel", [{ kind: "kernelAlive", address: PEER.address }]);
     electionIo.waiting.push(datagram());
-    expect(() => loop.turn()).toThrow("endless loop");
+    expect(() => loop.runIteration()).toThrow("endless loop");
   });
 
   test("the elector receives the list of peers and the freshness of the informers", () => {
@@ -235,7 +235,7 @@ describe("loop with membership", () => {
       { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
       { kind: "synced", isSynced: true },
     );
-    loop.turn();
+    loop.runIteration();
     expect(elector.inputs).toEqual([
       { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
       { kind: "synced", isSynced: true },
@@ -246,7 +246,7 @@ describe("loop with membership", () => {
     slice([row]);
     slice([], true);
     slice([], true);
-    loop.turn();
+    loop.runIteration();
     expect(story).toEqual(["row", "ready", "reported tableApplied", "reported tableApplied"]);
   });
 
@@ -271,8 +271,8 @@ describe("loop with membership", () => {
       kind: "gateways",
       gateways: [{ address: "192.0.2.254", interfaceName: "eth0" }],
     });
-    loop.turn();
-    loop.turn();
+    loop.runIteration();
+    loop.runIteration();
     now += MIN_GATEWAY_INTERVAL_MS;
     sentFrames();
     conclude(
@@ -287,22 +287,22 @@ describe("loop with membership", () => {
     conclude(led, { kind: "handingOver", address: VIP, to: "node2" });
     expect(sentFrames()).toEqual(["announce 192.0.2.80"]);
     expect(posted.map(({ kind }) => kind)).toEqual(["leads", "handingOver"]);
-    for (let turn = 0; turn < 200; turn++) loop.turn();
+    for (let iteration = 0; iteration < 200; iteration++) loop.runIteration();
     sendRequest();
-    loop.turn();
+    loop.runIteration();
     expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
     conclude(lost);
     sendRequest();
-    loop.turn();
+    loop.runIteration();
     expect(sentFrames()).toEqual([]);
   });
 
   test("reannouncing restarts the schedule, but only for this node's addresses", () => {
     conclude(led);
-    for (let turn = 0; turn < 100; turn++) loop.turn();
+    for (let iteration = 0; iteration < 100; iteration++) loop.runIteration();
     expect(sentFrames()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length);
     conclude({ kind: "announce", address: VIP }, { kind: "announce", address: "192.0.2.81" });
-    for (let turn = 0; turn < 100; turn++) loop.turn();
+    for (let iteration = 0; iteration < 100; iteration++) loop.runIteration();
     expect(sentFrames()).toEqual(Array.from(ANNOUNCE_SCHEDULE_MS, () => "announce 192.0.2.80"));
   });
 });
@@ -315,9 +315,9 @@ test("the elector learns which interface has the node's address, also after a ch
         : [],
     );
   interfaces.set([link]);
-  loop.turn();
+  loop.runIteration();
   interfaces.set([{ ...link, addresses: [NODE_ADDRESS] }]);
-  loop.turn();
+  loop.runIteration();
   expect(marks()).toEqual([undefined, true]);
 });
 
@@ -329,8 +329,8 @@ test("the gateway is probed on its interface, and the elector learns of the repl
       { address: "192.0.2.254", interfaceName: "eth0" },
     ],
   });
-  loop.turn();
-  loop.turn();
+  loop.runIteration();
+  loop.runIteration();
   expect(sentFrames()).toEqual(["probe 192.0.2.254"]);
   client.send(
     encodeArpPacket({
@@ -343,7 +343,7 @@ test("the gateway is probed on its interface, and the elector learns of the repl
       targetProtocolAddress: parseIpAddress(NODE_ADDRESS.address),
     }),
   );
-  loop.turn();
+  loop.runIteration();
   expect(elector.inputs).toEqual([{ kind: "frame" }]);
 });
 
@@ -357,15 +357,15 @@ describe("while datagrams wait", () => {
     conclude(led);
     sentFrames();
     sendRequest();
-    for (let turn = 0; turn < 5; turn++) {
+    for (let iteration = 0; iteration < 5; iteration++) {
       now += 50;
-      loop.turn();
+      loop.runIteration();
     }
     expect(sentFrames()).toContain(`answer ${VIP}`);
     expect(story).not.toContain("timeout");
 
     electionIo.flood = undefined;
-    loop.turn();
+    loop.runIteration();
     expect(story.at(-1)).toBe("timeout");
   });
 
@@ -375,33 +375,33 @@ describe("while datagrams wait", () => {
     sendRequest();
     elector.script.set("timeout", [lost]);
     sleepMs = 5_000;
-    for (let turn = 0; turn < 3; turn++) loop.turn();
+    for (let iteration = 0; iteration < 3; iteration++) loop.runIteration();
     electionIo.flood = undefined;
-    loop.turn();
+    loop.runIteration();
     expect(story).toContain("reported lost");
     expect(sentFrames()).not.toContain(`answer ${VIP}`);
   });
 
   test("those that the election drops delay nothing", () => {
     elector.script.set("datagram", [{ kind: "dropped", reason: "otherKey" }]);
-    loop.turn();
+    loop.runIteration();
     expect(story).toEqual(["datagram", "timeout"]);
   });
 
   test("a speaker that stops hands its VIPs over without delay", () => {
     messages.push({ kind: "stop", handsOver: true });
-    loop.turn();
-    loop.turn();
+    loop.runIteration();
+    loop.runIteration();
     expect(story.at(-1)).toBe("timeout");
   });
 
   test("a flood delays a timeout only for a limited time", () => {
-    loop.turn();
+    loop.runIteration();
     now += MAX_DEFERRAL_MS - 1;
-    loop.turn();
+    loop.runIteration();
     expect(story).not.toContain("timeout");
     now += 1;
-    loop.turn();
+    loop.runIteration();
     expect(story.at(-1)).toBe("timeout");
   });
 
@@ -414,7 +414,8 @@ describe("while datagrams wait", () => {
       now += PAUSE_MS;
       return drain();
     };
-    for (let turn = 0; turn <= MAX_DEFERRAL_MS / PAUSE_MS; turn++) loop.turn();
+    for (let iteration = 0; iteration <= MAX_DEFERRAL_MS / PAUSE_MS; iteration++)
+      loop.runIteration();
     expect(sentFrames()).toContain(`answer ${VIP}`);
   });
 });
@@ -427,9 +428,9 @@ describe("a speaker that is busy for a minute", () => {
       now += 50;
       return handle(input, at);
     };
-    for (let turn = 0; turn < 1_200; turn++) {
+    for (let iteration = 0; iteration < 1_200; iteration++) {
       work();
-      loop.turn();
+      loop.runIteration();
     }
     return elector.lastInputAt;
   }
@@ -450,7 +451,7 @@ describe("after the process was paused", () => {
     electionIo.waiting.push(datagram(), datagram());
     elector.deadline = now + 10;
     sleepMs = 1_500;
-    loop.turn();
+    loop.runIteration();
     expect(story).toEqual(["datagram", "datagram", "timeout"]);
     expect(elector.lastInputAt, "the elector sees the pause").toBe(now);
   });
@@ -468,7 +469,7 @@ describe("after the process was paused", () => {
       return perform(output);
     };
     electionIo.waiting.push(datagram());
-    loop.turn();
+    loop.runIteration();
     expect(sentFrames().filter((what) => what.startsWith("answer"))).toEqual([]);
     story = [];
     conclude(lost);
@@ -480,7 +481,7 @@ describe("after the process was paused", () => {
 describe("stopping", () => {
   const stop = (): boolean => {
     messages.push({ kind: "stop", handsOver: true });
-    return loop.turn();
+    return loop.runIteration();
   };
 
   test("it keeps answering and receiving until the election has left", () => {
@@ -488,7 +489,7 @@ describe("stopping", () => {
     expect(stop()).toBe(true);
     sentFrames();
     sendRequest();
-    loop.turn();
+    loop.runIteration();
     expect(sentFrames()).toContain("answer 192.0.2.80");
     expect(conclude(lost, { kind: "stopped" })).toBe(false);
     expect(posted.slice(-2)).toEqual([
@@ -508,15 +509,16 @@ describe("stopping", () => {
       { kind: "probeKernel", address: PEER.address },
     ]);
     now += 2_000;
-    expect(loop.turn()).toBe(false);
+    expect(loop.runIteration()).toBe(false);
     expect(electionIo.performed).toEqual(["datagram", "probeKernel"]);
     expect(posted.filter(({ kind }) => kind === "stopped")).toHaveLength(1);
   });
 
   test("it stops after a timeout if the election never finishes", () => {
     const begun = now;
-    let turns = 0;
-    for (let goesOn = stop(); goesOn && turns < 100; turns++) goesOn = loop.turn();
+    let iterations = 0;
+    for (let goesOn = stop(); goesOn && iterations < 100; iterations++)
+      goesOn = loop.runIteration();
     expect(now - begun).toBe(STOP_WITHIN_MS);
     expect(posted.at(-1)).toEqual({ kind: "stopped" });
   });

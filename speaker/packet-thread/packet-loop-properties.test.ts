@@ -109,10 +109,10 @@ class LoopFixture {
     else if (taken.kind === "ask") this.#ask(taken.address);
     else this.#conclude(taken);
     const isAnswerDue = taken.kind === "ask" && this.led.has(taken.address);
-    this.#loop.turn();
+    this.#loop.runIteration();
     const answered = this.#check();
     expect(answered).toEqual(isAnswerDue ? [taken.address] : []);
-    this.#loop.turn();
+    this.#loop.runIteration();
     expect(this.#check()).toEqual([]);
     expect(
       this.#poller.waits.every((ms) => Number.isInteger(ms) && ms >= 0 && ms <= MAX_WAIT_MS),

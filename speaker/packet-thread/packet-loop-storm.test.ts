@@ -79,7 +79,7 @@ function startInStorm(frame: Uint8Array): Set<string> {
       electionIo: new FakeElectionIo(),
     },
   );
-  for (; now < 5_000; now += 20) loop.turn();
+  for (; now < 5_000; now += 20) loop.runIteration();
   return led;
 }
 

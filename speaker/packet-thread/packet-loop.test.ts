@@ -132,8 +132,8 @@ function slice(
   messages.push({ kind: "slice", upsert, remove, isLast });
 }
 
-function turns(loop: PacketLoop, count = 3): void {
-  for (let turn = 0; turn < count; turn++) loop.turn();
+function runIterations(loop: PacketLoop, count = 3): void {
+  for (let iteration = 0; iteration < count; iteration++) loop.runIteration();
 }
 
 function received(): ArpPacket[] {
@@ -171,7 +171,7 @@ function kinds(): string[] {
 
 function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters" }> {
   messages.push({ kind: "collect" });
-  turns(loop, 2);
+  runIterations(loop, 2);
   const message = posted.findLast(({ kind }) => kind === "counters");
   if (message?.kind !== "counters") throw new Error("no counters");
   return message;
@@ -181,7 +181,7 @@ describe("loop", () => {
   test("reports its interfaces first, and reads a table that was queued before its start", () => {
     slice([row("192.0.2.80")], [], true);
     const loop = start();
-    loop.turn();
+    loop.runIteration();
     expect(kinds()).toEqual(["started", "leads", "tableApplied"]);
     expect(posted[1]).toMatchObject({
       address: "192.0.2.80",
@@ -195,41 +195,41 @@ describe("loop", () => {
 
   test("waits no longer than the heartbeat allows, or the next deadline", () => {
     const loop = start();
-    turns(loop);
+    runIterations(loop);
     expect(poller.waits).toEqual([0, MAX_WAIT_MS, MAX_WAIT_MS]);
     expect(beats).toBe(3);
     slice([row("192.0.2.80")]);
-    turns(loop, 1);
+    runIterations(loop, 1);
     now += 30;
-    turns(loop, 1);
+    runIterations(loop, 1);
     expect(poller.waits.at(-1)).toBe((ANNOUNCE_SCHEDULE_MS[1] ?? 0) - 30);
   });
 
   test("frees memory once after each burst of changes, when it is idle", () => {
     const loop = start();
     slice([row("192.0.2.80")], [], true);
-    turns(loop, 2);
+    runIterations(loop, 2);
     now += TRIM_AFTER_MS - 1000;
-    turns(loop, 1);
+    runIterations(loop, 1);
     expect(trims).toBe(0);
     now += 2000;
-    turns(loop, 5);
+    runIterations(loop, 5);
     expect(trims).toBe(1);
     slice([row("192.0.2.81")], [], true);
     now += TRIM_AFTER_MS;
-    turns(loop, 1);
+    runIterations(loop, 1);
     expect(trims).toBe(1);
     now += 2 * TRIM_AFTER_MS;
-    turns(loop, 2);
+    runIterations(loop, 2);
     expect(trims).toBe(2);
   });
 
   test("answers for what it leads and counts", () => {
     slice([row("192.0.2.80"), row("192.0.2.81", { candidates: [{ node: "node2", score: 0 }] })]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     for (const address of ["192.0.2.80", "192.0.2.81", "192.0.2.80"]) sendRequest(address);
-    turns(loop, 1);
+    runIterations(loop, 1);
     expect(replies()).toEqual(["192.0.2.80", "192.0.2.80"]);
     expect(counters(loop)).toMatchObject({
       addresses: [{ address: "192.0.2.80", requestsReceived: 2, responsesSent: 2 }],
@@ -246,42 +246,42 @@ describe("loop", () => {
     );
     clockStep = 0.3;
     const loop = start();
-    loop.turn();
+    loop.runIteration();
     expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(false);
     sendRequest("192.0.2.80");
-    loop.turn();
+    loop.runIteration();
     expect(replies()).toEqual(["192.0.2.80"]);
     expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(false);
-    turns(loop, 100);
+    runIterations(loop, 100);
     expect(posted.filter(({ kind }) => kind === "leads")).toHaveLength(101);
     expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(true);
   });
 
   test("a flood on one socket leaves the others their turn", () => {
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     for (let count = 0; count < MAX_FRAMES_PER_SOCKET + 10; count++) sendRequest("192.0.2.99");
-    loop.turn();
+    loop.runIteration();
     expect(opened.get(2)?.waiting).toBe(10);
   });
 
   test("floods of frames or netlink events don't starve the table, heartbeat, or ARP", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     slice(
       Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)),
       [],
       true,
     );
     beats = 0;
-    for (let turn = 0; turn < 40; turn++) {
+    for (let iteration = 0; iteration < 40; iteration++) {
       for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
         sendRequest(count === 0 ? "192.0.2.80" : "192.0.2.99");
       }
-      interfaces.set([eth0, { ...eth0, index: 50 + turn, name: `docker${turn}` }]);
+      interfaces.set([eth0, { ...eth0, index: 50 + iteration, name: `docker${iteration}` }]);
       clockStep = 0.1;
-      loop.turn();
+      loop.runIteration();
       expect(replies()).toContain("192.0.2.80");
     }
     expect(beats).toBe(40);
@@ -291,7 +291,7 @@ describe("loop", () => {
   test("reopens a socket if its device is gone without a netlink event", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 10);
+    runIterations(loop, 10);
     received();
     const dead = opened.get(2);
     if (dead === undefined) throw new Error("no socket");
@@ -299,11 +299,11 @@ describe("loop", () => {
       throw new SysError({ code: "ENETDOWN", syscall: "recv" });
     };
     sendRequest("192.0.2.80");
-    turns(loop, 4);
+    runIterations(loop, 4);
     expect(opened.get(2)).not.toBe(dead);
     expect(poller.descriptors.has(dead.fd)).toBe(false);
     sendRequest("192.0.2.80");
-    loop.turn();
+    loop.runIteration();
     expect(replies()).toEqual(["192.0.2.80"]);
   });
 
@@ -312,7 +312,7 @@ describe("loop", () => {
     const candidates = [{ node: "node1", score: 0, interfaces: ["docker0"] }];
     slice([row("192.0.2.80", { candidates })]);
     const loop = start();
-    loop.turn();
+    loop.runIteration();
     expect([...opened.keys()]).toEqual([2]);
     expect(posted[1]).toEqual({ kind: "blocked", address: "192.0.2.80", wanted: ["docker0"] });
   });
@@ -320,19 +320,19 @@ describe("loop", () => {
   test("addresses leave with their interface, and are announced when it returns", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     received();
     posted = [];
     interfaces.set([{ ...eth0, carrier: false }]);
-    loop.turn();
+    loop.runIteration();
     expect(kinds()).toEqual(["interfaces", "lost", "blocked"]);
     expect(poller.descriptors.has(opened.get(2)?.fd ?? 0)).toBe(false);
     sendRequest("192.0.2.80");
-    loop.turn();
+    loop.runIteration();
     expect(replies()).toEqual([]);
     posted = [];
     interfaces.set([eth0]);
-    loop.turn();
+    loop.runIteration();
     expect(kinds()).toEqual(["interfaces", "leads"]);
     expect(received()).toHaveLength(1);
   });
@@ -340,15 +340,15 @@ describe("loop", () => {
   test("a new MAC is announced", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 3);
+    runIterations(loop, 3);
     received();
     const other = parseMacAddress("02:00:00:00:00:bb");
     interfaces.set([{ ...eth0, mac: other }]);
-    loop.turn();
+    loop.runIteration();
     expect(received().map(({ senderHardwareAddress }) => senderHardwareAddress)).toEqual([other]);
     expect(posted.at(-1)).toMatchObject({ kind: "leads", reason: "InterfacesChanged" });
     sendRequest("192.0.2.80");
-    loop.turn();
+    loop.runIteration();
     expect(received().at(-1)).toMatchObject({
       operation: ArpOperation.reply,
       senderHardwareAddress: other,
@@ -371,12 +371,12 @@ describe("loop", () => {
   test("a send that fails because the link went down is counted, not fatal", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     const socket = opened.get(2);
     if (socket === undefined) throw new Error("no socket");
     network.setDown(socket, true);
     sendRequest("192.0.2.80");
-    loop.turn();
+    loop.runIteration();
     expect(counters(loop)).toMatchObject({
       addresses: [{ responsesSent: 0, requestsReceived: 1 }],
       dropped: { sendInterfaceDown: 1 },
@@ -386,7 +386,7 @@ describe("loop", () => {
   test("a send that the OS refuses is counted, and warned of once", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     const socket = opened.get(2);
     if (socket === undefined) throw new Error("no socket");
     socket.send = () => {
@@ -394,7 +394,7 @@ describe("loop", () => {
     };
     sendRequest("192.0.2.80");
     sendRequest("192.0.2.80");
-    loop.turn();
+    loop.runIteration();
     expect(posted.filter(({ kind }) => kind === "warning")).toEqual([
       { kind: "warning", event: "sendFailed", fields: { code: "EPERM", syscall: "send" } },
     ]);
@@ -404,17 +404,17 @@ describe("loop", () => {
   test("an invalid descriptor is a bug, and ends the thread", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     opened.get(2)?.close();
-    expect(() => turns(loop, 5)).toThrow("EBADF");
+    expect(() => runIterations(loop, 5)).toThrow("EBADF");
   });
 
   test("removing a row withdraws its address and deletes its counters", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
-    turns(loop, 1);
+    runIterations(loop, 1);
     slice([], ["192.0.2.80"], true);
-    turns(loop, 1);
+    runIterations(loop, 1);
     expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: "192.0.2.80", reason: "Removed" },
       { kind: "tableApplied" },
@@ -426,7 +426,7 @@ describe("loop", () => {
     slice([row("192.0.2.80")]);
     messages.push({ kind: "stop", handsOver: true });
     const loop = start();
-    expect(loop.turn()).toBe(false);
+    expect(loop.runIteration()).toBe(false);
     expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: "192.0.2.80", reason: "Stopping" },
       { kind: "stopped" },

@@ -68,7 +68,7 @@ export class PacketLoop {
   #waitsSince: Instant = 0;
   #wakeAt: Instant = 0;
   /** How long the last turn worked. */
-  #lastTurnMs = 0;
+  #lastIterationMs = 0;
   /** How long the election's timeout has taken in this turn. */
   #timeoutMs = 0;
   #droppedDatagrams = 0;
@@ -110,7 +110,7 @@ export class PacketLoop {
       (part) => part !== undefined,
     );
     system.poller.add(system.wake.fd);
-    this.#elect(this.#interfaces.apply("started"));
+    this.#runElection(this.#interfaces.syncSockets("started"));
   }
 
   /**
@@ -120,11 +120,11 @@ export class PacketLoop {
    */
   run(): void {
     let isRunning = true;
-    while (isRunning) isRunning = this.turn();
+    while (isRunning) isRunning = this.runIteration();
   }
 
   /** One turn: waits, works, and returns whether there is another turn. */
-  turn(): boolean {
+  runIteration(): boolean {
     return this.work(this.#system.poller.wait(this.beginWait()));
   }
 
@@ -149,7 +149,7 @@ export class PacketLoop {
     // BFD comes first, because its deadlines are the shortest.
     this.#serve(bfd, ready);
     const begin = clock.now();
-    this.#backlog.beginIteration(Math.max(begin - this.#wakeAt, this.#lastTurnMs));
+    this.#backlog.beginIteration(Math.max(begin - this.#wakeAt, this.#lastIterationMs));
     this.#serve(electionIo, ready);
     this.#serve(this.#hostChecker, ready);
     if (this.#msUntilElectionTimeout() <= 0) this.#readOrTimeOut();
@@ -162,7 +162,7 @@ export class PacketLoop {
       this.#trimAt = undefined;
       this.#system.trimHeap();
     }
-    this.#endTurn(begin, clock.now());
+    this.#endIteration(begin, clock.now());
     if (this.#stopped) {
       for (const part of this.#parts) part.close();
       this.#system.post({ kind: "stopped" });
@@ -170,9 +170,9 @@ export class PacketLoop {
     return !this.#stopped;
   }
 
-  #endTurn(begin: Instant, now: Instant): void {
+  #endIteration(begin: Instant, now: Instant): void {
     const wasReported = this.#electionClock.lostMs >= REPORT_OVERLOAD_MS;
-    this.#lastTurnMs = now - begin;
+    this.#lastIterationMs = now - begin;
     // A thread that wakes up late has waited for the CPU, and not for work.
     const idleMs = Math.min(begin, this.#wakeAt) - this.#waitsSince;
     const { isKernelSilent } = this.#elector;
@@ -201,9 +201,9 @@ export class PacketLoop {
     if (part === undefined) return;
     const { clock } = this.#system;
     for (const fd of ready) {
-      if (part.uses(fd)) this.#elect(part.ready(fd, clock.now()));
+      if (part.uses(fd)) this.#runElection(part.ready(fd, clock.now()));
     }
-    if (isDue(part.nextTimeout(), clock.now())) this.#elect(part.timeout(clock.now()));
+    if (isDue(part.nextTimeout(), clock.now())) this.#runElection(part.timeout(clock.now()));
   }
 
   #msUntilElectionTimeout(): number {
@@ -215,13 +215,13 @@ export class PacketLoop {
   #readOrTimeOut(): void {
     const datagrams = this.#system.electionIo.drain();
     const droppedBefore = this.#droppedDatagrams;
-    this.#elect(datagrams);
+    this.#runElection(datagrams);
     // Datagrams without the key must not delay a failover, and nothing may delay a shutdown.
     const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
     const mayWait = hasMessages && this.#stopBy === undefined;
     const begin = this.#system.clock.now();
     if (this.#backlog.defersTimeout(mayWait, begin)) return;
-    this.#elect([{ kind: "timeout" }]);
+    this.#runElection([{ kind: "timeout" }]);
     this.#timeoutMs = this.#system.clock.now() - begin;
   }
 
@@ -258,7 +258,7 @@ export class PacketLoop {
       case "kubeProxy":
       case "notReady":
       case "metalLbNodes":
-        this.#elect([message]);
+        this.#runElection([message]);
         return;
       case "bfdPeers":
         this.#system.bfd?.replace(message.peers, this.#system.clock.now());
@@ -274,7 +274,7 @@ export class PacketLoop {
         return;
       case "stop":
         this.#stopBy = this.#system.clock.now() + STOP_WITHIN_MS;
-        this.#elect([message]);
+        this.#runElection([message]);
         return;
     }
   }
@@ -286,18 +286,18 @@ export class PacketLoop {
     const removed = remove[at];
     const row = upsert[at - remove.length];
     if (removed !== undefined) {
-      this.#elect([{ kind: "removeRow", address: removed }]);
+      this.#runElection([{ kind: "removeRow", address: removed }]);
       this.#counters.forget(removed);
       this.#layer2.vips.delete(removed);
     } else if (row !== undefined) {
       this.#layer2.vips.add(row.address);
-      this.#elect([{ kind: "row", row }]);
+      this.#runElection([{ kind: "row", row }]);
     }
     if (current.position < remove.length + upsert.length) return;
     this.#slice = undefined;
     this.#system.sliceRead();
     if (!isLast) return;
-    if (!this.#isReady) this.#elect([{ kind: "ready" }]);
+    if (!this.#isReady) this.#runElection([{ kind: "ready" }]);
     this.#isReady = true;
     this.#trimAt = this.#system.clock.now() + TRIM_AFTER_MS;
     this.#system.post({ kind: "tableApplied" });
@@ -307,7 +307,7 @@ export class PacketLoop {
    * Passes inputs to the elector, and performs its outputs. Some outputs cause further inputs, such
    * as a connection that is refused at once.
    */
-  #elect(first: readonly ElectionInput[]): void {
+  #runElection(first: readonly ElectionInput[]): void {
     let inputs = first;
     for (let length = 0; inputs.length > 0; length++) {
       if (length >= MAX_CHAIN_LENGTH) {

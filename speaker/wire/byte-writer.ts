@@ -25,19 +25,19 @@ export class ByteWriter {
 
   /** @throws RangeError when the value isn't an unsigned 8-bit integer, or the message is full. */
   u8(value: number): this {
-    this.#bytes[this.#advance(1)] = fits(value, 0xff);
+    this.#bytes[this.#advance(1)] = checkRange(value, 0xff);
     return this;
   }
 
   /** @throws RangeError when the value isn't an unsigned 16-bit integer, or the message is full. */
   u16(value: number): this {
-    this.#put(this.#advance(2), 2, fits(value, 0xffff));
+    this.#put(this.#advance(2), 2, checkRange(value, 0xffff));
     return this;
   }
 
   /** @throws RangeError when the value isn't an unsigned 32-bit integer, or the message is full. */
   u32(value: number): this {
-    this.#put(this.#advance(4), 4, fits(value, 0xffffffff));
+    this.#put(this.#advance(4), 4, checkRange(value, 0xffffffff));
     return this;
   }
 
@@ -84,7 +84,7 @@ export class ByteWriter {
   }
 }
 
-function fits(value: number, max: number): number {
+function checkRange(value: number, max: number): number {
   if (!Number.isInteger(value) || value < 0 || value > max) {
     throw new RangeError(`${value} is not an integer of 0..${max}`);
   }

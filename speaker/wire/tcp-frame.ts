@@ -18,7 +18,7 @@ import { internetChecksum } from "./internet-checksum.ts";
 import { type MacAddress, macAddressToBytes } from "./mac-address.ts";
 
 /** One attempt to connect. */
-export interface Attempt {
+export interface TcpAttempt {
   readonly source: IpAddress;
   readonly target: IpAddress;
   readonly sourcePort: number;
@@ -36,13 +36,13 @@ export type TcpAnswer = { readonly sourcePort: number } & (
 );
 
 /** The MAC addresses of a frame. */
-export interface Link {
+export interface EthernetAddresses {
   readonly from: MacAddress;
   readonly to: MacAddress;
 }
 
 /** An IP packet to send. */
-interface OutgoingPacket extends Pick<Attempt, "source" | "target" | "hops"> {
+interface OutgoingPacket extends Pick<TcpAttempt, "source" | "target" | "hops"> {
   readonly protocol: number;
   readonly payload: Uint8Array;
 }
@@ -70,9 +70,9 @@ export function randomSourcePort(random: Random): number {
 
 /** A packet without data. `flags`: SYN to connect, RST to end a connection. */
 export function encodeTcpFrame(
-  { source, target, sourcePort, port, sequence, hops }: Attempt,
+  { source, target, sourcePort, port, sequence, hops }: TcpAttempt,
   flags: number,
-  link: Link,
+  link: EthernetAddresses,
 ): Uint8Array {
   const addresses = [ipAddressToBytes(source), ipAddressToBytes(target)] as const;
   const tcp = new ByteWriter(TCP_HEADER_LENGTH)
@@ -90,7 +90,7 @@ export function encodeTcpFrame(
 }
 
 /** A frame with an IP packet. Shape: the payload has at most 20 bytes. */
-export function encodeIpFrame(packet: OutgoingPacket, link: Link): Uint8Array {
+export function encodeIpFrame(packet: OutgoingPacket, link: EthernetAddresses): Uint8Array {
   const { family } = packet.target;
   return new ByteWriter(MAX_FRAME_BYTES)
     .bytes(macAddressToBytes(link.to))
@@ -149,7 +149,7 @@ export function setChecksum(bytes: Uint8Array, at: number, checksum: number): vo
  */
 export function decodeTcpAnswer(
   frame: Uint8Array,
-  attempts: ReadonlyMap<number, Attempt>,
+  attempts: ReadonlyMap<number, TcpAttempt>,
 ): TcpAnswer | undefined {
   if (isArpFrame(frame)) return undefined;
   try {
@@ -210,7 +210,7 @@ function readAddress(reader: ByteReader, length: number): string {
 
 function readTcp(
   { source, target, rest }: IpPacket,
-  attempts: ReadonlyMap<number, Attempt>,
+  attempts: ReadonlyMap<number, TcpAttempt>,
 ): TcpAnswer | undefined {
   const port = rest.u16();
   const sourcePort = rest.u16();
@@ -231,7 +231,7 @@ function readTcp(
 /** An ICMP error quotes the start of the packet that caused it, which identifies the attempt. */
 function readIcmpError(
   { protocol, source, rest }: IpPacket,
-  attempts: ReadonlyMap<number, Attempt>,
+  attempts: ReadonlyMap<number, TcpAttempt>,
 ): TcpAnswer | undefined {
   if (rest.u8() !== UNREACHABLE[protocol]) return undefined;
   rest.bytes(7);

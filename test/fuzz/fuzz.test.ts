@@ -9,7 +9,7 @@ const options = { seed: SEED, inputs: 5000 };
 const NEVER_REJECT = new Set([
   "arp-responder",
   "ndp-responder",
-  "address-claim",
+  "address-binding",
   "host-answer",
   "route-tables",
   "bgp-session",

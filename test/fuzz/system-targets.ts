@@ -21,7 +21,7 @@ import {
 import { ByteWriter } from "../../speaker/wire/byte-writer.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
-import { type Attempt, decodeTcpAnswer, encodeTcpFrame } from "../../speaker/wire/tcp-frame.ts";
+import { type TcpAttempt, decodeTcpAnswer, encodeTcpFrame } from "../../speaker/wire/tcp-frame.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 
 function check(holds: boolean, what: string): void {
@@ -142,7 +142,7 @@ const socketAddress: FuzzTarget = {
 };
 
 /** The Service that is tested. The frames in the seeds acknowledge 0. */
-const attempt: Attempt = {
+const attempt: TcpAttempt = {
   source: parseIpAddress("192.0.2.1"),
   target: parseIpAddress("192.0.2.80"),
   sourcePort: 61_000,

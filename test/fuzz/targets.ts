@@ -8,14 +8,14 @@ import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { decodeBfdPacket, encodeBfdPacket } from "../../speaker/bfd/bfd-packet.ts";
 import { BfdSession } from "../../speaker/bfd/session.ts";
-import { decodeAddressClaim } from "../../speaker/layer2/address-claim.ts";
+import { decodeAddressBinding } from "../../speaker/layer2/address-binding.ts";
 import {
   ARP_FRAME_LENGTH,
   decodeArpPacket,
   encodeArpPacket,
 } from "../../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../speaker/layer2/ndp-packet.ts";
-import { answerNeighbor } from "../../speaker/layer2/ndp-responder.ts";
+import { answerSolicitation } from "../../speaker/layer2/ndp-responder.ts";
 import {
   createProbeToken,
   decodeLeaderToken,
@@ -134,7 +134,7 @@ const ndpResponder: FuzzTarget = {
   name: "ndp-responder",
   seeds: ndpSeeds,
   run(bytes) {
-    const output = answerNeighbor(mended(bytes), {
+    const output = answerSolicitation(mended(bytes), {
       mac: OWN,
       macFor: (address) => (address === "fd09::b" ? OWN : undefined),
       tokenFor: (address, probe) =>
@@ -149,11 +149,12 @@ const ndpResponder: FuzzTarget = {
   },
 };
 
-const addressClaim: FuzzTarget = {
-  name: "address-claim",
+const addressBinding: FuzzTarget = {
+  name: "address-binding",
   seeds: () => [...arpSeeds(), ...ndpSeeds()],
   run(bytes) {
-    const claim = decodeAddressClaim(bytes, "IPv4") ?? decodeAddressClaim(mended(bytes), "IPv6");
+    const claim =
+      decodeAddressBinding(bytes, "IPv4") ?? decodeAddressBinding(mended(bytes), "IPv6");
     const leader = decodeLeaderToken(claim?.token, PROBE);
     if (leader === undefined) return;
     const token = encodeLeaderToken(PROBE, leader);
@@ -231,7 +232,7 @@ export const targets: readonly FuzzTarget[] = [
   responder,
   ndp,
   ndpResponder,
-  addressClaim,
+  addressBinding,
   hostAnswer,
   bfd,
   ...systemTargets,

@@ -112,7 +112,7 @@ function planFor(
       sourceAddress: undefined,
       device: undefined,
       password: undefined,
-      maxSilenceMs: 180_000,
+      sendHoldTimeMs: 180_000,
     },
     settings: {
       asn: 64_512,

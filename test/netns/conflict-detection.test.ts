@@ -25,9 +25,9 @@ const FAMILIES = [
   { family: "IPv4", iptables: "iptables", vip: "10.0.0.80", echo: "icmp --icmp-type 8" },
   { family: "IPv6", iptables: "ip6tables", vip: "fd00::80", echo: "icmpv6 --icmpv6-type 128" },
 ] as const;
-/** Turns to wait for an input. Each takes up to TURN_MS. */
-const MAX_TURNS = 500;
-const TURN_MS = 5;
+/** How many iterations of the loop a test waits for an input. Each takes up to ITERATION_MS. */
+const MAX_ITERATIONS = 500;
+const ITERATION_MS = 5;
 
 /** A packet loop with real sockets in a namespace, and an elector that the test controls. */
 class Speaker {
@@ -75,17 +75,18 @@ class Speaker {
 
   decide(outputs: readonly ElectionOutput[]): void {
     this.elector.script.set("timeout", outputs);
-    this.turn(0);
+    this.runIteration(0);
   }
 
-  turn(waitMs = TURN_MS): void {
+  runIteration(waitMs = ITERATION_MS): void {
     this.elector.deadline = systemClock.now() + waitMs;
-    inNetworkNamespace(this.#namespace, () => this.#loop.turn());
+    inNetworkNamespace(this.#namespace, () => this.#loop.runIteration());
   }
 
-  /** Runs turns until there are so many inputs of the kind, or for MAX_TURNS. */
+  /** Runs the loop until the elector has `count` inputs of the kind, or for MAX_ITERATIONS. */
   waitFor(kind: ElectionInput["kind"], count = 1): ElectionInput[] {
-    for (let turn = 0; turn < MAX_TURNS && this.inputs(kind).length < count; turn++) this.turn();
+    for (let i = 0; i < MAX_ITERATIONS && this.inputs(kind).length < count; i++)
+      this.runIteration();
     return this.inputs(kind);
   }
 
@@ -138,9 +139,9 @@ describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)(
       const fields = { address: vip, interfaces, taken: true, waitsForDataPlane: false };
       leader.decide([{ kind: "leads", reason: "FirstInRank", ...fields }]);
       prober.probe(vip);
-      for (let turn = 0; turn < MAX_TURNS && prober.inputs("reply").length === 0; turn++) {
-        leader.turn();
-        prober.turn();
+      for (let i = 0; i < MAX_ITERATIONS && prober.inputs("reply").length === 0; i++) {
+        leader.runIteration();
+        prober.runIteration();
       }
       expect(prober.inputs("reply")).toMatchObject([{ ...reply, leader: leader.elector.identity }]);
     });

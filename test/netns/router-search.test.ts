@@ -33,7 +33,7 @@ function search(node: string): Promise<string> {
           sourceAddress: undefined,
           device: "eth0",
           password: undefined,
-          maxSilenceMs: 0,
+          sendHoldTimeMs: 0,
         },
         {
           onConnected: () => {},

@@ -1,7 +1,7 @@
 /** Converts between the frames of a speaker's sockets and the packets of the simulated network. */
 
 import { formatIpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { decodeAddressClaim } from "../../speaker/layer2/address-claim.ts";
+import { decodeAddressBinding } from "../../speaker/layer2/address-binding.ts";
 import { gratuitousArp, unsolicitedAdvertisement } from "../../speaker/layer2/announcer.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../speaker/layer2/ndp-packet.ts";
@@ -29,7 +29,7 @@ export function readFrame(
   family: IpFamily,
 ): Extract<NetworkInput, { kind: "announce" | "reply" | "probe" }> {
   const destination = destinationOf(bytes);
-  const claim = decodeAddressClaim(bytes, family);
+  const claim = decodeAddressBinding(bytes, family);
   if (claim?.isReply === true) {
     const { address, mac, token } = claim;
     return { kind: "reply", from, to: hostOfMac(destination), address, mac, token };

@@ -4,10 +4,10 @@
  */
 
 import {
-  bindRoute,
+  bindNetlink,
   close,
   hostByteOrder,
-  openRouteDescriptor,
+  openNetlinkDescriptor,
   PollSet,
   receive,
   sendToKernel,
@@ -69,11 +69,11 @@ const MAX_DUMPS = 3;
  * @throws SysError when netlink isn't available, ETIMEDOUT when the first dump takes over 5 s.
  */
 export function watchInterfaces(): InterfaceMonitor {
-  const fd = openRouteDescriptor();
+  const fd = openNetlinkDescriptor();
   try {
     setReceiveBuffer(fd, SOCKET_BUFFER_BYTES);
-    bindRoute(fd, LINK_GROUP | IPV4_ADDRESS_GROUP | IPV6_ADDRESS_GROUP);
-    const monitor = new RouteMonitor(fd);
+    bindNetlink(fd, LINK_GROUP | IPV4_ADDRESS_GROUP | IPV6_ADDRESS_GROUP);
+    const monitor = new NetlinkInterfaceMonitor(fd);
     monitor.refresh();
     return monitor;
   } catch (error) {
@@ -82,7 +82,7 @@ export function watchInterfaces(): InterfaceMonitor {
   }
 }
 
-class RouteMonitor implements InterfaceMonitor {
+class NetlinkInterfaceMonitor implements InterfaceMonitor {
   readonly fd: number;
   readonly #waiting: PollSet;
   readonly #buffer = new Uint8Array(RECEIVE_BUFFER_BYTES);

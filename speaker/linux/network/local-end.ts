@@ -36,7 +36,7 @@ const LINK_LOCAL = /^fe80:/;
 
 /**
  * Chooses a next hop for each IP family. For the family of the connection, the next hop is the
- * connection's own address. For the other family, `rankOf` decides.
+ * connection's own address. For the other family, `sortKeysOf` decides.
  *
  * @param own this node's address in the connection
  * @param router the router's address. If link-local, with its interface, as in "fe80::1%eth0"
@@ -49,12 +49,12 @@ export function findLocalEnd(
   hints: NextHopHints = {},
 ): LocalEnd | undefined {
   const [peer = "", interfaceName] = router.split("%");
-  const { family, addresses } = onlyAddress(own);
+  const { family, addresses } = singleAddressLocalEnd(own);
   // Several interfaces can have the same link-local address.
   const all = Object.entries(interfaces)
     .filter(([name]) => (interfaceName ?? name) === name)
     .map(([, ofInterface = []]) => ofInterface);
-  const holder = all.find((ofInterface) =>
+  const withOwnAddress = all.find((ofInterface) =>
     ofInterface.some(({ address }) => address === withoutZone(own)),
   );
   const towardsRouter = all.find((ofInterface) =>
@@ -62,19 +62,19 @@ export function findLocalEnd(
       ({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parseIpAddress(peer)),
     ),
   );
-  if (holder === undefined && towardsRouter === undefined) return undefined;
-  const candidates = [holder, towardsRouter]
+  if (withOwnAddress === undefined && towardsRouter === undefined) return undefined;
+  const candidates = [withOwnAddress, towardsRouter]
     .flatMap((each) => each ?? [])
     .filter(({ address }) => !LOOPBACK.test(address))
-    .map((info) => ({ address: parseIpAddress(info.address), rank: rankOf(info, hints) }))
-    .toSorted((a, b) => compareRanks(a.rank, b.rank));
+    .map((info) => ({ address: parseIpAddress(info.address), keys: sortKeysOf(info, hints) }))
+    .toSorted((a, b) => compareSortKeys(a.keys, b.keys));
   const found: Partial<Record<IpFamily, IpAddress>> = { ...addresses };
   for (const { address } of candidates) found[address.family] ??= address;
   return { family, addresses: found };
 }
 
 /** The sort keys of an address, the most important first. The lowest rank is the best next hop. */
-function rankOf(
+function sortKeysOf(
   { address: text, cidr, internal }: NetworkInterfaceInfo,
   { nodeAddresses = [], unstable, before }: NextHopHints,
 ): bigint[] {
@@ -93,13 +93,13 @@ function rankOf(
   ].map(BigInt);
 }
 
-function compareRanks(a: readonly bigint[], b: readonly bigint[]): number {
+function compareSortKeys(a: readonly bigint[], b: readonly bigint[]): number {
   const index = a.findIndex((key, position) => key !== b[position]);
   return Number((a[index] ?? 0n) - (b[index] ?? 0n));
 }
 
 /** A local end whose only next hop is the connection's own address. */
-export function onlyAddress(own: string): LocalEnd {
+export function singleAddressLocalEnd(own: string): LocalEnd {
   const address = parseIpAddress(withoutZone(own));
   return { family: address.family, addresses: { [address.family]: address } };
 }

@@ -2,7 +2,7 @@
 
 import type { IpAddress } from "../../../lib/net/ip-address.ts";
 import { DecodeError } from "../../wire/decode-error.ts";
-import { close, hostByteOrder, openRouteDescriptor, receive, sendToKernel } from "../libc.ts";
+import { close, hostByteOrder, openNetlinkDescriptor, receive, sendToKernel } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import { decodeNetlinkMessages, encodeRouteRequest } from "./netlink-message.ts";
 
@@ -21,7 +21,7 @@ export function interfaceTo(address: IpAddress): number | undefined {
 }
 
 function lookUp(address: IpAddress): number | undefined {
-  const fd = openRouteDescriptor();
+  const fd = openNetlinkDescriptor();
   try {
     // The kernel answers during this call.
     sendToKernel(fd, encodeRouteRequest(address, hostByteOrder));

@@ -15,7 +15,15 @@ import {
 import { systemRandom } from "../../../lib/runtime/random.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { bindToDevice, sendToIp, setOption } from "../libc-inet.ts";
-import { checked, close, libc, MSG_DONTWAIT, SOCK_FLAGS, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
+import {
+  checkErrno,
+  close,
+  libc,
+  MSG_DONTWAIT,
+  SOCK_FLAGS,
+  SOCK_RAW,
+  SOL_SOCKET,
+} from "../libc.ts";
 import { familyNumber } from "../sockets/socket-address.ts";
 import { SysError } from "../sys-error.ts";
 
@@ -72,7 +80,7 @@ const FILTERED = "EPERM";
  */
 export function isForwarded(connection: ClientConnection): boolean {
   try {
-    const fd = checked(
+    const fd = checkErrno(
       "socket",
       libc().socket(familyNumber(connection.address), SOCK_RAW | SOCK_FLAGS, IPPROTO_RAW),
     );

@@ -93,19 +93,19 @@ describe.skipIf(why !== undefined)(
   () => {
     const open = (): Subject & {
       readonly pair: ReturnType<typeof makeVethPair>;
-      addresses(word: "inet6" | "link"): string[];
+      addresses(kind: "inet6" | "link"): string[];
     } => {
       const pair = makeVethPair("groups");
       const { socket, index } = openClient(pair.speaker);
       socket.close();
-      const addresses = (word: "inet6" | "link"): string[] => {
+      const addresses = (kind: "inet6" | "link"): string[] => {
         const text = execFileSync("ip", ["-n", pair.speaker, "maddress", "show", "dev", "eth0"], {
           encoding: "utf8",
         });
         return text
           .split("\n")
           .flatMap((line) =>
-            line.trim().startsWith(word) ? [line.trim().split(/\s+/)[1] ?? ""] : [],
+            line.trim().startsWith(kind) ? [line.trim().split(/\s+/)[1] ?? ""] : [],
           )
           .toSorted();
       };

@@ -39,9 +39,9 @@ export class FakePacketNetwork {
         if (queue === undefined) throw new SysError({ code: "EBADF", syscall: "recv" });
         const frame = queue.shift();
         if (frame === undefined) return undefined;
-        const cut = frame.subarray(0, buffer.length);
-        buffer.set(cut);
-        return cut.length;
+        const truncated = frame.subarray(0, buffer.length);
+        buffer.set(truncated);
+        return truncated.length;
       },
       send(frame) {
         if (!sockets.has(socket)) throw new SysError({ code: "EBADF", syscall: "send" });

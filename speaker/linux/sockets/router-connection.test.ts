@@ -28,7 +28,7 @@ async function listen(onConnection: (socket: Socket) => void): Promise<RouterTar
     sourceAddress: undefined,
     device: undefined,
     password: undefined,
-    maxSilenceMs: 0,
+    sendHoldTimeMs: 0,
   };
 }
 
@@ -103,7 +103,7 @@ onLinux("a connection to a router", () => {
     const target = await listen((socket) => sockets.push(socket.pause()));
     const reason = await new Promise((onEnd) => {
       const connection = connect(
-        { ...target, maxSilenceMs: 500 },
+        { ...target, sendHoldTimeMs: 500 },
         { onConnected: () => connection.send(new Uint8Array(32 << 20)), onEnd },
       );
     });
@@ -170,7 +170,7 @@ onLinux("beside another session with the router", () => {
   test("doesn't look for one right after a reset of its own session", async () => {
     const target = await listen(closeWithPeer);
     await connectAsOther("127.0.0.1", target);
-    expect(await attempt({ ...target, wasOwn: true })).toBe("connected");
+    expect(await attempt({ ...target, wasOwnSession: true })).toBe("connected");
   });
 
   test("connects if the session is its own", async () => {

@@ -52,9 +52,9 @@ export class FakeUdpNetwork {
         this.#mustBeOpen(socket, "recvfrom");
         const next = queue.shift();
         if (next === undefined) return undefined;
-        const cut = next.bytes.subarray(0, buffer.length);
-        buffer.set(cut);
-        return { length: cut.length, ...next.from };
+        const truncated = next.bytes.subarray(0, buffer.length);
+        buffer.set(truncated);
+        return { length: truncated.length, ...next.from };
       },
       send: (bytes, to) => {
         this.#mustBeOpen(socket, "sendto");

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { answerNeighbor } from "../../layer2/ndp-responder.ts";
+import { answerSolicitation } from "../../layer2/ndp-responder.ts";
 import { subnetOf } from "../../layer2/neighbor-frames.ts";
 import { encodeLeaderToken } from "../../layer2/probe-token.ts";
 import { answerArp } from "../../layer2/responder.ts";
@@ -79,7 +79,7 @@ function run(
       const own = parseMacAddress(mac);
       const isQuestion = frame[13] === 0x06 || frame[20] === 58;
       if (isQuestion) {
-        const reply = (isIpv6 ? answerNeighbor : answerArp)(frame, {
+        const reply = (isIpv6 ? answerSolicitation : answerArp)(frame, {
           mac: own,
           macFor: (address) => (address === (mac === ROUTER ? router : target) ? own : undefined),
           tokenFor: (address, probe) =>

@@ -31,7 +31,7 @@ import {
 } from "../../state-machine/machine.ts";
 import type { MacAddress } from "../../wire/mac-address.ts";
 import {
-  type Attempt,
+  type TcpAttempt,
   decodeTcpAnswer,
   encodeTcpFrame,
   randomSourcePort,
@@ -188,7 +188,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   readonly #leaders = new Map<MacAddress, string>();
   /** Whether the leader has answered ARP or NDP for the target on this network. */
   #isLeaderHere = false;
-  readonly #attempts = new Map<number, Attempt>();
+  readonly #attempts = new Map<number, TcpAttempt>();
   /** By source port. */
   readonly #sent = new Map<number, { readonly host: Host; readonly connection: Connection }>();
   #began: Instant | undefined;

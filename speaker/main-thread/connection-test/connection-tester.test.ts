@@ -124,7 +124,7 @@ class TesterFixture {
         podsOf: () => 2,
         tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],
         defaultGateways: () => [],
-        openTestSockets: () => {
+        openConnectionTestSockets: () => {
           this.tests.push(node);
           if (this.ports !== undefined) return [leaderWith(this.ports), leaderWith(this.ports)];
           return [new FakePacketNetwork().open(), new FakePacketNetwork().open()];
@@ -352,7 +352,7 @@ test("tests a new Service soon, however many others fail", async () => {
     podsOf: () => 2,
     tcpPortsOf: () => [80],
     defaultGateways: () => [],
-    openTestSockets: (_index, target) => {
+    openConnectionTestSockets: (_index, target) => {
       tested.push(formatIpAddress(target));
       return [new FakePacketNetwork().open(), new FakePacketNetwork().open()];
     },

@@ -26,7 +26,7 @@ export interface TestSystem {
    *
    * @throws SysError
    */
-  readonly openTestSockets: (
+  readonly openConnectionTestSockets: (
     interfaceIndex: number,
     target: IpAddress,
   ) => readonly [neighbors: PacketSocket, tcp: PacketSocket, ...others: PacketSocket[]];
@@ -58,7 +58,7 @@ export async function runTest(
   interfaces: readonly NetworkInterface[],
   system: TestSystem,
 ): Promise<TestOutcome | undefined> {
-  const { clock, random, openTestSockets } = system;
+  const { clock, random, openConnectionTestSockets } = system;
   const route = routeTo(target, interfacesOf(interfaces, target.family), system);
   if (route === undefined) return undefined;
   const { via, router } = route;
@@ -67,7 +67,7 @@ export async function runTest(
     { ...via, own: ownAddressFor(via.subnets, target) ?? via.own },
     random,
   );
-  const sockets = openTestSockets(via.index, target);
+  const sockets = openConnectionTestSockets(via.index, target);
   const [neighbors, tcp] = sockets;
   const buffer = new Uint8Array(FRAME_BYTES);
   try {

@@ -24,7 +24,7 @@ function to(address: string): SessionPlan {
       sourceAddress: undefined,
       device: undefined,
       password: undefined,
-      maxSilenceMs: 180_000,
+      sendHoldTimeMs: 180_000,
     },
     settings,
     routes: new Map(),

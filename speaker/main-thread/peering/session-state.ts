@@ -2,7 +2,7 @@
 import { type BgpPeer, describePeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { formatIpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
 import type { SessionReason } from "../../../lib/status/session-reason.ts";
-import { SET_ROUTER_ID } from "../../bgp/notification-message.ts";
+import { ROUTER_ID_ADVICE } from "../../bgp/notification-message.ts";
 import type { BfdStatus } from "./bfd-peers.ts";
 import type { PeerStatus } from "./bgp-sessions.ts";
 import type { PeerPassword } from "./peer-passwords.ts";
@@ -29,7 +29,7 @@ export function problemOf(facts: SessionFacts): string | undefined {
   const { password, status } = facts;
   if (password.problem !== undefined && password.isLoading !== true) return password.problem;
   if (status?.problem === undefined || !hasUnexpectedSource(facts)) return status?.problem;
-  if (status.problem.includes(SET_ROUTER_ID)) return status.problem;
+  if (status.problem.includes(ROUTER_ID_ADVICE)) return status.problem;
   return (
     `${status.problem} This node connects from ${status.sourceAddress}, which isn't its ` +
     "InternalIP. If the router expects another address, set sourceAddress in the BGPPeer."

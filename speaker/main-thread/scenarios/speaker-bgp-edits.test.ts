@@ -67,14 +67,17 @@ test("the next connection uses an edit that needed no reset", async () => {
   await edit({ holdTime: "180s" });
   for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
   await cluster.clock.advance(1_000);
-  const next = { target: { maxSilenceMs: 360_000, wasOwn: false }, open: { holdTimeSeconds: 180 } };
+  const next = {
+    target: { sendHoldTimeMs: 360_000, wasOwnSession: false },
+    open: { holdTimeSeconds: 180 },
+  };
   expect(cluster.router.connections).toMatchObject([next, next]);
 });
 
 test("without its sourceAddress, a session moves to the one that the kernel chooses", async () => {
   await edit({ sourceAddress: "172.20.0.99" });
   await edit({});
-  const moved = { target: { sourceAddress: undefined, wasOwn: false } };
+  const moved = { target: { sourceAddress: undefined, wasOwnSession: false } };
   expect(cluster.router.connections).toMatchObject([moved, moved]);
 });
 
@@ -166,7 +169,7 @@ test("nodes don't wait for a dead router when you name another one", async () =>
 
 test("a reset doesn't last until the node has read all its sockets", async () => {
   await edit({ holdTime: "9s" }, 150);
-  expect(cluster.router.connections[0]?.target.wasOwn).toBe(true);
+  expect(cluster.router.connections[0]?.target.wasOwnSession).toBe(true);
 });
 
 test("an edit doesn't take the session from another program that has it", async () => {
@@ -175,7 +178,7 @@ test("an edit doesn't take the session from another program that has it", async 
   await cluster.clock.advance(3_000);
   cluster.router.refusal = undefined;
   await edit({ holdTime: "9s" }, 150);
-  expect(cluster.router.connections[0]?.target.wasOwn).toBe(false);
+  expect(cluster.router.connections[0]?.target.wasOwnSession).toBe(false);
 });
 
 test("nodes return at once if FRR's former BFD session ends the new session", async () => {

@@ -2,7 +2,7 @@
 
 import { type Instant, LONG_AGO } from "../state-machine/machine.ts";
 
-export interface FrameLimit {
+export interface RateLimit {
   readonly perSecond: number;
   readonly burst: number;
 }
@@ -11,15 +11,15 @@ export interface FrameLimit {
  * The cost of a frame, minus a rounding error. Otherwise, a wake-up exactly at the refill could
  * find 0.9999 and wait again.
  */
-const ONE_FRAME = 1 - 1e-6;
+const ONE_TOKEN = 1 - 1e-6;
 
-export class FrameBudget {
+export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
   #left: number;
   #filledAt: Instant = LONG_AGO;
 
-  constructor({ perSecond, burst }: FrameLimit) {
+  constructor({ perSecond, burst }: RateLimit) {
     this.#burst = burst;
     // A second that begins with a full budget must not exceed the maximum either.
     this.#perMs = (perSecond - burst) / 1000;
@@ -30,7 +30,7 @@ export class FrameBudget {
   trySpend(now: Instant): boolean {
     this.#left = Math.min(this.#burst, this.#left + (now - this.#filledAt) * this.#perMs);
     this.#filledAt = now;
-    if (this.#left < ONE_FRAME) return false;
+    if (this.#left < ONE_TOKEN) return false;
     this.#left = Math.max(0, this.#left - 1);
     return true;
   }
@@ -40,7 +40,7 @@ export class FrameBudget {
    * until half a burst can be sent, because waking up for each frame costs more than sending it.
    */
   readyAt(): Instant {
-    if (this.#left >= ONE_FRAME) return this.#filledAt;
+    if (this.#left >= ONE_TOKEN) return this.#filledAt;
     return this.#filledAt + (Math.ceil(this.#burst / 2) - this.#left) / this.#perMs;
   }
 }

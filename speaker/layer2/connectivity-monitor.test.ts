@@ -3,15 +3,15 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { BROADCAST_MAC, type MacAddress, parseMacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
-import type { NetworkInterface } from "./network-interface.ts";
 import {
   BROADCAST_AFTER,
   GATEWAY_INTERVAL_MS,
   MIN_GATEWAY_INTERVAL_MS,
-  NetworkWatch,
+  ConnectivityMonitor,
   REPORT_INTERVAL_MS,
-} from "./network-watch.ts";
+} from "./connectivity-monitor.ts";
+import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
+import type { NetworkInterface } from "./network-interface.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const SECOND_MAC = parseMacAddress("02:00:00:00:00:0b");
@@ -32,10 +32,10 @@ const eth0: NetworkInterface = {
 };
 const eth1: NetworkInterface = { name: "eth1", index: ETH1, mac: SECOND_MAC, usable: true };
 
-let watch: NetworkWatch;
+let monitor: ConnectivityMonitor;
 beforeEach(() => {
-  watch = new NetworkWatch();
-  watch.setInterfaces([eth0, eth1]);
+  monitor = new ConnectivityMonitor();
+  monitor.setInterfaces([eth0, eth1]);
 });
 
 /** The gateway's answer. */
@@ -53,7 +53,7 @@ function answer(mac: MacAddress): Uint8Array {
 
 /** Where the probes go that are sent now. */
 function probed(now: number): string[] {
-  return watch.probeGateway(now).map(({ interfaceIndex, bytes }) => {
+  return monitor.probeGateway(now).map(({ interfaceIndex, bytes }) => {
     const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } =
       decodeArpPacket(bytes);
     const sender = formatIpAddress(senderProtocolAddress);
@@ -63,12 +63,12 @@ function probed(now: number): string[] {
 }
 
 describe("the gateway", () => {
-  beforeEach(() => watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY }));
+  beforeEach(() => monitor.setGateway({ interfaceIndex: ETH0, address: GATEWAY }));
 
   test("is probed by broadcast, then by unicast, and by broadcast when it's silent", () => {
     const toAll = `2 10.9.0.1 probes ${BROADCAST_MAC} for ${GATEWAY}`;
     expect(probed(0)).toEqual([toAll]);
-    watch.frame(ETH0, answer(GATEWAY_MAC), 1);
+    monitor.frame(ETH0, answer(GATEWAY_MAC), 1);
     for (let count = 1; count <= BROADCAST_AFTER; count++) {
       expect(probed(1000 * count)).toEqual([`2 10.9.0.1 probes ${GATEWAY_MAC} for ${GATEWAY}`]);
     }
@@ -76,28 +76,30 @@ describe("the gateway", () => {
   });
 
   test("is probed rarely while it answers, and earlier if needed, but never too often", () => {
-    expect(watch.nextTimeout()).toBe(-Infinity);
+    expect(monitor.nextTimeout()).toBe(-Infinity);
     expect(probed(0)).toHaveLength(1);
-    expect(watch.nextTimeout()).toBe(GATEWAY_INTERVAL_MS.unanswered);
-    watch.frame(ETH0, answer(GATEWAY_MAC), 1);
-    expect(watch.nextTimeout()).toBe(GATEWAY_INTERVAL_MS.answered);
+    expect(monitor.nextTimeout()).toBe(GATEWAY_INTERVAL_MS.unanswered);
+    monitor.frame(ETH0, answer(GATEWAY_MAC), 1);
+    expect(monitor.nextTimeout()).toBe(GATEWAY_INTERVAL_MS.answered);
     expect(probed(MIN_GATEWAY_INTERVAL_MS - 1)).toEqual([]);
     expect(probed(MIN_GATEWAY_INTERVAL_MS)).toHaveLength(1);
   });
 
   test("is no longer probed when it's gone", () => {
-    watch.setGateway(undefined);
-    expect([probed(0), watch.nextTimeout()]).toEqual([[], undefined]);
+    monitor.setGateway(undefined);
+    expect([probed(0), monitor.nextTimeout()]).toEqual([[], undefined]);
   });
 
   test("is probed by neighbor discovery if it has an IPv6 address", () => {
-    watch.setGateway({ interfaceIndex: ETH0, address: "fe80::fe" });
+    monitor.setGateway({ interfaceIndex: ETH0, address: "fe80::fe" });
     const destinations = (now: number): MacAddress[] =>
-      watch.probeGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
+      monitor
+        .probeGateway(now)
+        .map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
     expect(destinations(0)).toEqual(["33:33:ff:00:00:fe"]);
     const source = parseIpAddress("fe80::fe");
     const destination = parseIpAddress("fe80::a");
-    watch.frame(
+    monitor.frame(
       ETH0,
       encodeNeighborMessage({
         kind: "advertisement",
@@ -121,30 +123,30 @@ describe("a frame of another host", () => {
   test("is reported, but not each one", () => {
     expect(
       [0, REPORT_INTERVAL_MS - 1, REPORT_INTERVAL_MS].map((now) =>
-        watch.frame(ETH0, answer(GATEWAY_MAC), now),
+        monitor.frame(ETH0, answer(GATEWAY_MAC), now),
       ),
     ).toEqual([true, false, true]);
   });
 
   test("counts only on the interface with the node's address, if there is one", () => {
-    expect(watch.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(false);
-    watch.setInterfaces([eth1]);
-    expect(watch.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(true);
+    expect(monitor.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(false);
+    monitor.setInterfaces([eth1]);
+    expect(monitor.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(true);
   });
 
   test("isn't one that this host sent on any of its interfaces", () => {
-    expect([MAC, SECOND_MAC].map((mac) => watch.frame(ETH0, answer(mac), 0))).toEqual([
+    expect([MAC, SECOND_MAC].map((mac) => monitor.frame(ETH0, answer(mac), 0))).toEqual([
       false,
       false,
     ]);
   });
 
   test("can contain anything", () => {
-    watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY });
-    watch.probeGateway(0);
+    monitor.setGateway({ interfaceIndex: ETH0, address: GATEWAY });
+    monitor.probeGateway(0);
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
-        watch.frame(ETH0, bytes, 0);
+        monitor.frame(ETH0, bytes, 0);
       }),
     );
   });
@@ -160,7 +162,7 @@ test("frames on the gateway's interface count, also if nodes have their own netw
     targetHardwareAddress: SECOND_MAC,
     targetProtocolAddress: parseIpAddress("192.0.2.1"),
   });
-  expect(watch.frame(ETH1, frame, 0)).toBe(false);
-  watch.setGateway({ interfaceIndex: ETH1, address: "192.0.2.254" });
-  expect(watch.frame(ETH1, frame, 100)).toBe(true);
+  expect(monitor.frame(ETH1, frame, 0)).toBe(false);
+  monitor.setGateway({ interfaceIndex: ETH1, address: "192.0.2.254" });
+  expect(monitor.frame(ETH1, frame, 100)).toBe(true);
 });

@@ -16,7 +16,7 @@ import {
  *
  * @throws SysError as `openArpSocket`
  */
-export function openTestSockets(
+export function openConnectionTestSockets(
   interfaceIndex: number,
   target: IpAddress,
 ): [neighbors: PacketSocket, tcp: PacketSocket, replies: PacketSocket] {

@@ -9,7 +9,7 @@ import { isUnicastMac } from "./ndp-responder.ts";
 import { mayBeAdvertisement } from "./neighbor-frames.ts";
 
 /** The sender of a frame says that `address` (canonical text) is at `mac`. */
-export interface AddressClaim {
+export interface AddressBinding {
   readonly address: string;
   readonly mac: MacAddress;
   /** The frame answers a request. */
@@ -23,10 +23,13 @@ export interface AddressClaim {
 }
 
 /** The claim in a frame, which can contain anything. */
-export function decodeAddressClaim(bytes: Uint8Array, family: IpFamily): AddressClaim | undefined {
+export function decodeAddressBinding(
+  bytes: Uint8Array,
+  family: IpFamily,
+): AddressBinding | undefined {
   try {
-    const claim = family === "IPv4" ? claimInArp(bytes) : claimInNdp(bytes);
-    return claim !== undefined && isUnicastMac(claim.mac) ? claim : undefined;
+    const binding = family === "IPv4" ? bindingInArp(bytes) : bindingInNdp(bytes);
+    return binding !== undefined && isUnicastMac(binding.mac) ? binding : undefined;
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return undefined;
@@ -34,7 +37,7 @@ export function decodeAddressClaim(bytes: Uint8Array, family: IpFamily): Address
 }
 
 /** Hosts also update their caches from the sender of a request (RFC 826, "Packet Reception"). */
-function claimInArp(bytes: Uint8Array): AddressClaim {
+function bindingInArp(bytes: Uint8Array): AddressBinding {
   const packet = decodeArpPacket(bytes);
   const isGratuitous = packet.senderProtocolAddress.value === packet.targetProtocolAddress.value;
   const isReply = packet.operation === ArpOperation.reply && !isGratuitous;
@@ -47,7 +50,7 @@ function claimInArp(bytes: Uint8Array): AddressClaim {
   };
 }
 
-function claimInNdp(bytes: Uint8Array): AddressClaim | undefined {
+function bindingInNdp(bytes: Uint8Array): AddressBinding | undefined {
   if (!mayBeAdvertisement(bytes)) return undefined;
   const message = decodeNeighborMessage(bytes);
   if (message.kind !== "advertisement") return undefined;

@@ -55,7 +55,7 @@ let batch: { readonly checks: Check[]; readonly done: Promise<void> } | undefine
  *
  * @param ownInodes the sockets of this process
  */
-export async function hasOtherSpeaker(
+export async function hasOtherBgpSession(
   ends: SessionEnds,
   ownInodes: ReadonlySet<number>,
 ): Promise<boolean> {

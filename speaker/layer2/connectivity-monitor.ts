@@ -40,7 +40,7 @@ export const BROADCAST_AFTER = 5;
 /** Position of the sender's MAC in an Ethernet frame. */
 const SOURCE = { start: 6, end: 12 } as const;
 
-export class NetworkWatch {
+export class ConnectivityMonitor {
   #interfaces: readonly NetworkInterface[] = [];
   /** The interface with the node's own address. Others may lead only to pods of this node. */
   #nodeInterface: number | undefined;

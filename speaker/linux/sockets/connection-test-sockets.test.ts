@@ -5,8 +5,8 @@ import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
 import { encodeIpFrame } from "../../wire/tcp-frame.ts";
+import { openConnectionTestSockets } from "./connection-test-sockets.ts";
 import { openSendSocket } from "./packet-socket.ts";
-import { openTestSockets } from "./test-sockets.ts";
 
 const TCP = 6;
 const FAMILIES = [
@@ -28,7 +28,9 @@ describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)("with $prefix", 
     for (const { socket } of [near, far]) socket.close();
     const sender = inNetworkNamespace(pair.client, () => openSendSocket(far.index, target.family));
     onTestFinished(() => sender.close());
-    const sockets = inNetworkNamespace(pair.speaker, () => openTestSockets(near.index, target));
+    const sockets = inNetworkNamespace(pair.speaker, () =>
+      openConnectionTestSockets(near.index, target),
+    );
 
     const link = { from: parseMacAddress(far.mac), to: parseMacAddress(near.mac) };
     const frame = (source: typeof target, protocol: number, type: number): Uint8Array =>
