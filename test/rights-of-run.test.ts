@@ -8,7 +8,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { renderedObjects } from "./chart/objects.ts";
-import { compareRights, distinct, type Exemption, rightsOf } from "./chart/rights.ts";
+import {
+  comparePermissions,
+  withoutDuplicates,
+  type Exemption,
+  permissionsOf,
+} from "./chart/permissions.ts";
 import { type AuditedRequest, TRAIL_FOLDER, type TrailLine } from "./kind/audit-trail.ts";
 
 /** Permissions that no test needs, with the reason to have them. */
@@ -26,17 +31,17 @@ test("the chart has the permissions that Herald needs, and no others", () => {
   const requests = lines.filter((line): line is AuditedRequest => !("values" in line));
   const used = lines.flatMap((line) => ("values" in line ? [line.values] : []));
   const variants = [...new Set([{}, ...used].map((values) => JSON.stringify(values)))];
-  const rights = distinct(
+  const permissions = withoutDuplicates(
     variants.flatMap((values) =>
-      rightsOf(renderedObjects({ values, namespace: HERALD_NAMESPACE })),
+      permissionsOf(renderedObjects({ values, namespace: HERALD_NAMESPACE })),
     ),
   );
   expect(
-    compareRights({ rights, requests, home: HERALD_NAMESPACE, exemptions: EXEMPTIONS }),
+    comparePermissions({ permissions, requests, home: HERALD_NAMESPACE, exemptions: EXEMPTIONS }),
   ).toEqual({
     missing: [],
     surplus: [],
-    idleExemptions: [],
+    staleExemptions: [],
   });
 });
 

@@ -6,7 +6,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import type { Report } from "../netns/hostile-cluster.ts";
+import type { AttackReport } from "../netns/hostile-cluster.ts";
 import { withSkipReason } from "../skip-reason.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
@@ -30,7 +30,7 @@ test.skipIf(missing !== undefined)(
       ["--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", process.execPath, PROGRAM],
       { timeout: TIMEOUT_MS },
     );
-    const { attacks, problems } = JSON.parse(stdout) as Report;
+    const { attacks, problems } = JSON.parse(stdout) as AttackReport;
     console.table(attacks);
     expect(problems, stderr).toEqual([]);
     expect(attacks.filter(({ mostReads }) => mostReads > LIMIT_READS)).toEqual([]);

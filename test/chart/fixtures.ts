@@ -40,7 +40,7 @@ export function monitoringDefinition(kind: string, plural: string): unknown {
 }
 
 /** One of MetalLB's workloads, with what the chart looks at. */
-export function metalLb(
+export function metalLbWorkload(
   kind: "Deployment" | "DaemonSet",
   spec: object,
   image: string,

@@ -18,7 +18,7 @@ import {
 import { manifests } from "../../scripts/manifests.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver/api-server.ts";
 import { whyNoApiServerOrHelm } from "../apiserver/binaries.ts";
-import { metalLb, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
+import { metalLbWorkload, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
 import { MATRIX } from "./matrix.ts";
 import { renderedObjects } from "./objects.ts";
 
@@ -295,13 +295,13 @@ describe.skipIf(missing !== undefined)(
     test.each([
       [
         "MetalLB's controller runs",
-        metalLb("Deployment", { replicas: 1 }, "quay.io/metallb/controller:v0.15"),
+        metalLbWorkload("Deployment", { replicas: 1 }, "quay.io/metallb/controller:v0.15"),
         "MetalLB's controller is still running (Deployment metallb-system/lb). " +
           "Nothing was changed.",
       ],
       [
         "MetalLB's speakers use its ports",
-        metalLb("DaemonSet", {}, "example.com/mirrored-metallb-speaker:v0.15"),
+        metalLbWorkload("DaemonSet", {}, "example.com/mirrored-metallb-speaker:v0.15"),
         "add these flags: " +
           "--set speaker.livenessProbe.port=17473,speaker.memberlist.mlBindPort=7947",
       ],
@@ -325,8 +325,8 @@ describe.skipIf(missing !== undefined)(
 
     test("is installed beside MetalLB's speakers once its controller is scaled to 0", async () => {
       for (const workload of [
-        metalLb("Deployment", { replicas: 0 }, "quay.io/metallb/controller:v0.15"),
-        metalLb("DaemonSet", {}, "quay.io/metallb/speaker:v0.15"),
+        metalLbWorkload("Deployment", { replicas: 0 }, "quay.io/metallb/controller:v0.15"),
+        metalLbWorkload("DaemonSet", {}, "quay.io/metallb/speaker:v0.15"),
       ]) {
         await apply(workload);
       }
@@ -340,8 +340,8 @@ describe.skipIf(missing !== undefined)(
       const values = "crds.enabled=false,speaker.memberlist.mlBindPort=7946";
       const args = ["herald", CHART, "-n", NAMESPACE, "--set", values];
       mustHelm("install", ...args);
-      await apply(metalLb("Deployment", { replicas: 1 }, "metallb/controller", "network"));
-      await apply(metalLb("DaemonSet", {}, "metallb/speaker", "network"));
+      await apply(metalLbWorkload("Deployment", { replicas: 1 }, "metallb/controller", "network"));
+      await apply(metalLbWorkload("DaemonSet", {}, "metallb/speaker", "network"));
       const { code, stderr } = helmHere("upgrade", ...args);
       await run(["delete", "deployments,daemonsets", "lb", "-n", "network"]);
       mustHelm("uninstall", "herald", "-n", NAMESPACE);

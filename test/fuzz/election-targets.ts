@@ -11,8 +11,8 @@ import type { FuzzTarget } from "./fuzz-target.ts";
 const BOOT = 1_800_000_000_000;
 const LARGE_LIST = 24;
 
-function check(holds: boolean, what: string): void {
-  if (!holds) throw new Error(what);
+function check(condition: boolean, what: string): void {
+  if (!condition) throw new Error(what);
 }
 
 function claimUpdate(count: number): Body {
@@ -84,10 +84,10 @@ const message: FuzzTarget = {
   },
 };
 
-const canary: FuzzTarget = {
+const plantedBug: FuzzTarget = {
   name: "canary-speaker-message",
   seeds,
-  isCanary: true,
+  hasPlantedBug: true,
   run(bytes) {
     // A decoder that looks up the type by its number, and doesn't check whether it exists.
     const reader = new ByteReader(bytes, { clause: "canary" });
@@ -98,4 +98,4 @@ const canary: FuzzTarget = {
   },
 };
 
-export const electionTargets: readonly FuzzTarget[] = [message, canary];
+export const electionTargets: readonly FuzzTarget[] = [message, plantedBug];

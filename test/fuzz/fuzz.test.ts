@@ -16,7 +16,7 @@ const NEVER_REJECT = new Set([
 ]);
 
 describe("fuzz", () => {
-  test.each(targets.filter(({ isCanary }) => isCanary !== true))(
+  test.each(targets.filter(({ hasPlantedBug }) => hasPlantedBug !== true))(
     "$name survives, and gets both valid and invalid input",
     (target) => {
       const { finding, runs, accepted } = fuzz(target, options);
@@ -26,7 +26,10 @@ describe("fuzz", () => {
     },
   );
 
-  test.each(targets.filter(({ isCanary }) => isCanary === true))("$name is found out", (target) => {
-    expect(fuzz(target, options).finding).toBeDefined();
-  });
+  test.each(targets.filter(({ hasPlantedBug }) => hasPlantedBug === true))(
+    "$name is found out",
+    (target) => {
+      expect(fuzz(target, options).finding).toBeDefined();
+    },
+  );
 });

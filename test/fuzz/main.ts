@@ -26,21 +26,25 @@ if (!(inputs > 0) || unknown.length > 0) {
 
 let failed = false;
 for (const target of targets) {
-  if (positionals.length > 0 && !positionals.includes(target.name) && target.isCanary !== true) {
+  if (
+    positionals.length > 0 &&
+    !positionals.includes(target.name) &&
+    target.hasPlantedBug !== true
+  ) {
     continue;
   }
   const { runs, accepted, finding } = fuzz(target, { seed: SEED, inputs });
-  const isGood = (finding !== undefined) === (target.isCanary === true);
+  const isGood = (finding !== undefined) === (target.hasPlantedBug === true);
   failed ||= !isGood;
-  const verdicts =
-    target.isCanary === true
+  const outcomes =
+    target.hasPlantedBug === true
       ? { good: "detected, as expected", bad: "NOT DETECTED" }
       : { good: "ok", bad: "FAILED" };
-  const verdict = isGood ? verdicts.good : verdicts.bad;
+  const outcome = isGood ? outcomes.good : outcomes.bad;
   process.stdout.write(
-    `${target.name}: ${verdict}, ${runs} inputs, ${accepted} accepted, seed ${SEED}\n`,
+    `${target.name}: ${outcome}, ${runs} inputs, ${accepted} accepted, seed ${SEED}\n`,
   );
-  if (finding !== undefined && target.isCanary !== true) {
+  if (finding !== undefined && target.hasPlantedBug !== true) {
     const { bytes, error } = finding;
     const details = error instanceof Error ? (error.stack ?? "") : String(error);
     process.stdout.write(`  hex: ${Buffer.from(bytes).toString("hex")}\n  ${details}\n`);

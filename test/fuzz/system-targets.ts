@@ -24,8 +24,8 @@ import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { type TcpAttempt, decodeTcpAnswer, encodeTcpFrame } from "../../speaker/wire/tcp-frame.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 
-function check(holds: boolean, what: string): void {
-  if (!holds) throw new Error(what);
+function check(condition: boolean, what: string): void {
+  if (!condition) throw new Error(what);
 }
 
 /** Whether a text is an address of the family in the format of RFC 5952. */

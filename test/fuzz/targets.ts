@@ -47,8 +47,8 @@ function arpSeeds(): readonly Uint8Array[] {
   return [...frames, ...withTokens];
 }
 
-function check(holds: boolean, what: string): void {
-  if (!holds) throw new Error(what);
+function check(condition: boolean, what: string): void {
+  if (!condition) throw new Error(what);
 }
 
 const arp: FuzzTarget = {
@@ -102,7 +102,7 @@ function ndpSeeds(): readonly Uint8Array[] {
  * The frame with a correct checksum, if it has room for one. Otherwise, the fuzzer would never get
  * past the checksum.
  */
-function mended(bytes: Uint8Array): Uint8Array {
+function withValidChecksum(bytes: Uint8Array): Uint8Array {
   if (bytes.length < 78) return bytes;
   const frame = bytes.slice();
   frame.set([0, 0], 56);
@@ -122,7 +122,7 @@ const ndp: FuzzTarget = {
   name: "ndp",
   seeds: ndpSeeds,
   run(bytes) {
-    const decoded = decodeNeighborMessage(mended(bytes));
+    const decoded = decodeNeighborMessage(withValidChecksum(bytes));
     check(
       isDeepStrictEqual(decodeNeighborMessage(encodeNeighborMessage(decoded)), decoded),
       "encoding what was decoded gives another message",
@@ -134,7 +134,7 @@ const ndpResponder: FuzzTarget = {
   name: "ndp-responder",
   seeds: ndpSeeds,
   run(bytes) {
-    const output = answerSolicitation(mended(bytes), {
+    const output = answerSolicitation(withValidChecksum(bytes), {
       mac: OWN,
       macFor: (address) => (address === "fd09::b" ? OWN : undefined),
       tokenFor: (address, probe) =>
@@ -154,7 +154,7 @@ const addressBinding: FuzzTarget = {
   seeds: () => [...arpSeeds(), ...ndpSeeds()],
   run(bytes) {
     const claim =
-      decodeAddressBinding(bytes, "IPv4") ?? decodeAddressBinding(mended(bytes), "IPv6");
+      decodeAddressBinding(bytes, "IPv4") ?? decodeAddressBinding(withValidChecksum(bytes), "IPv6");
     const leader = decodeLeaderToken(claim?.token, PROBE);
     if (leader === undefined) return;
     const token = encodeLeaderToken(PROBE, leader);
@@ -213,10 +213,10 @@ const bfd: FuzzTarget = {
   },
 };
 
-const canary: FuzzTarget = {
+const plantedBug: FuzzTarget = {
   name: "canary",
   seeds: arpSeeds,
-  isCanary: true,
+  hasPlantedBug: true,
   run(bytes) {
     // A decoder with a typical bug: it doesn't check a length.
     const reader = new ByteReader(bytes, { clause: "canary" });
@@ -238,5 +238,5 @@ export const targets: readonly FuzzTarget[] = [
   ...systemTargets,
   ...bgpTargets,
   ...electionTargets,
-  canary,
+  plantedBug,
 ];

@@ -23,7 +23,7 @@ import { connectToRouter } from "../../speaker/linux/sockets/router-connection.t
 import { BgpSessions, type SessionPlan } from "../../speaker/main-thread/peering/bgp-sessions.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { withSkipReason } from "../skip-reason.ts";
-import { GREETING, OddRouter } from "./odd-router.ts";
+import { OPEN_AND_KEEPALIVE, MisbehavingRouter } from "./misbehaving-router.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const NODE = "198.51.100.1";
@@ -130,7 +130,7 @@ function planFor(
 }
 
 /** What each odd router does, and what the user reads then. */
-const ODD: Readonly<
+const MISBEHAVIORS: Readonly<
   Record<string, readonly [behave: (socket: Socket) => void, problem: RegExp | undefined]>
 > = {
   "isn't a router": [
@@ -140,7 +140,7 @@ const ODD: Readonly<
   "sends one byte at a time": [
     (socket) => {
       void (async () => {
-        for (const byte of GREETING) {
+        for (const byte of OPEN_AND_KEEPALIVE) {
           socket.write(Uint8Array.of(byte));
           await sleep(1);
         }
@@ -154,7 +154,7 @@ const ODD: Readonly<
   ],
   "sends routes that make no sense": [
     (socket) => {
-      socket.write(GREETING);
+      socket.write(OPEN_AND_KEEPALIVE);
       for (let length = 0; length < 2_000; length++) {
         socket.write(encodeMessage(MessageType.update, new Uint8Array(length).fill(length)));
       }
@@ -163,7 +163,7 @@ const ODD: Readonly<
   ],
   "asks for all routes again and again": [
     (socket) => {
-      socket.write(GREETING);
+      socket.write(OPEN_AND_KEEPALIVE);
       for (let count = 0; count < 3_000; count++) {
         socket.write(encodeMessage(MessageType.routeRefresh, Uint8Array.of(0, 1, 0, 1)));
       }
@@ -174,7 +174,7 @@ const ODD: Readonly<
     (socket) =>
       socket.write(
         Buffer.concat([
-          GREETING,
+          OPEN_AND_KEEPALIVE,
           encodeMessage(MessageType.notification, encodeNotification({ code: 6, subcode: 1 })),
         ]),
       ),
@@ -215,8 +215,8 @@ test.skipIf(reason !== undefined)(
       ["GoBGP", planFor(GOBGP, 179)],
       ["OpenBGPD", planFor(OPENBGPD, 179)],
     ]);
-    for (const [name, [behave]] of Object.entries(ODD)) {
-      const router = new OddRouter(behave);
+    for (const [name, [behave]] of Object.entries(MISBEHAVIORS)) {
+      const router = new MisbehavingRouter(behave);
       onTestFinished(() => router.stop());
       plans.set(name, planFor("127.0.0.1", await router.start()));
     }
@@ -229,7 +229,7 @@ test.skipIf(reason !== undefined)(
       expect(await show("bgpctl", "show", "rib", "detail")).toMatch(
         /192\.0\.2\.80\/32\s+64512 64512[^]*Large Communities: 64512:1:2/,
       );
-      for (const [name, [, problem]] of Object.entries(ODD)) {
+      for (const [name, [, problem]] of Object.entries(MISBEHAVIORS)) {
         const status = sessions.status(name);
         if (problem === undefined) {
           expect([name, status?.state, status?.problem]).toEqual([name, "Established", undefined]);

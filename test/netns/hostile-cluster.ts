@@ -12,10 +12,15 @@ import { poll } from "../../lab/poll.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { Child } from "../apiserver/child.ts";
 import { PATIENCE_MS } from "../patience.ts";
-import { ATTACKS, HOSTILE, SHARED_ADDRESS, type Target } from "./hostile-requests.ts";
-import { type Assignment, EVERYDAY, MAX_READS } from "./ordinary-user.ts";
+import {
+  ATTACKS,
+  HOSTILE_NAMESPACE,
+  SHARED_ADDRESS,
+  type AttackTarget,
+} from "./hostile-requests.ts";
+import { type Assignment, USER_NAMESPACE, MAX_READS } from "./ordinary-user.ts";
 
-export interface Report {
+export interface AttackReport {
   /**
    * For each attack: the number of Services that the ordinary user created meanwhile, and the
    * most reads that one of them needed until it had an address.
@@ -35,7 +40,7 @@ const ATTACK_MS = 5_000;
 const NAMESPACE = "metallb-system";
 
 const MANIFEST = [
-  ...[NAMESPACE, HOSTILE, EVERYDAY].map((name) => ({
+  ...[NAMESPACE, HOSTILE_NAMESPACE, USER_NAMESPACE].map((name) => ({
     apiVersion: "v1",
     kind: "Namespace",
     metadata: { name },
@@ -48,13 +53,13 @@ const MANIFEST = [
   {
     apiVersion: "rbac.authorization.k8s.io/v1",
     kind: "Role",
-    metadata: { namespace: HOSTILE, name: "hostile" },
+    metadata: { namespace: HOSTILE_NAMESPACE, name: "hostile" },
     rules: [{ apiGroups: [""], resources: ["services"], verbs: ["create"] }],
   },
   {
     apiVersion: "rbac.authorization.k8s.io/v1",
     kind: "RoleBinding",
-    metadata: { namespace: HOSTILE, name: "hostile" },
+    metadata: { namespace: HOSTILE_NAMESPACE, name: "hostile" },
     roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "hostile" },
     subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "powerless" }],
   },
@@ -92,10 +97,10 @@ try {
 }
 process.exit(0);
 
-async function attack({ url, powerlessToken }: ApiServer): Promise<Report> {
-  const target: Target = { url, token: powerlessToken, attackMs: ATTACK_MS };
+async function attack({ url, powerlessToken }: ApiServer): Promise<AttackReport> {
+  const target: AttackTarget = { url, token: powerlessToken, attackMs: ATTACK_MS };
   const assignments: Assignment[] = [];
-  const attacks: Report["attacks"][number][] = [];
+  const attacks: AttackReport["attacks"][number][] = [];
   const problems: string[] = [];
   /** The first Service that the user creates from now on. */
   const nextAssignment = (what: string): Promise<Assignment> => {

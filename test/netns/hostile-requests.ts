@@ -10,11 +10,11 @@ import { PATIENCE_MS } from "../patience.ts";
 import { attack, HOSTILE_CLIENTS } from "../ports/hostile-clients.ts";
 
 /** The namespace of the hostile user. */
-export const HOSTILE = "hostile";
+export const HOSTILE_NAMESPACE = "hostile";
 /** An address that Services of the hostile user share. */
 export const SHARED_ADDRESS = "10.9.0.1";
 
-export interface Target {
+export interface AttackTarget {
   /** The API server. */
   readonly url: string;
   /** Token of the hostile user. */
@@ -25,7 +25,7 @@ export interface Target {
 
 export interface Attack {
   readonly name: string;
-  run(target: Target): Promise<void>;
+  run(target: AttackTarget): Promise<void>;
 }
 
 const WEBHOOKS = 9443;
@@ -75,7 +75,7 @@ function send(
 
 /** Calls `act` with 0, 1, 2 ..., `count` times at most, until the time is over. */
 async function repeat(
-  { attackMs }: Target,
+  { attackMs }: AttackTarget,
   count: number,
   act: (number: number) => Promise<unknown>,
 ): Promise<void> {
@@ -95,7 +95,7 @@ interface ServiceOptions {
 }
 
 function createService(
-  { url, token }: Target,
+  { url, token }: AttackTarget,
   name: string,
   { annotations = {}, port = 80, loadBalancerIP }: ServiceOptions,
 ): Promise<number> {
@@ -115,7 +115,7 @@ function createService(
     }).replaceAll("INVALID", "\u00ff"),
     "latin1",
   );
-  return send(`${url}/api/v1/namespaces/${HOSTILE}/services`, { token, body });
+  return send(`${url}/api/v1/namespaces/${HOSTILE_NAMESPACE}/services`, { token, body });
 }
 
 /**

@@ -12,7 +12,7 @@ import { systemClock } from "../../lib/runtime/clock.ts";
 import { PATIENCE_MS } from "../patience.ts";
 
 /** The namespace of the ordinary user. */
-export const EVERYDAY = "everyday";
+export const USER_NAMESPACE = "everyday";
 
 /**
  * One Service. Its wait is a count, because a slow API server or a busy machine delays the user's
@@ -50,7 +50,7 @@ async function main(): Promise<void> {
 }
 
 async function useService(client: KubeClient, serviceName: string): Promise<void> {
-  const name = { namespace: EVERYDAY, name: serviceName };
+  const name = { namespace: USER_NAMESPACE, name: serviceName };
   const spec = {
     type: "LoadBalancer",
     allocateLoadBalancerNodePorts: false,

@@ -1,6 +1,6 @@
 /**
  * Serves one of Herald's ports for `ports.test.ts`. The argument is its name. Sends the parent the
- * `ServedPort`, and answers each message with the `Cost` since the last one.
+ * `ServedPort`, and answers each message with the `ResourceUsage` since the last one.
  */
 import { startPageServer } from "../../cli/page/page-server.ts";
 import { createJsonServer, MAX_VALUES } from "../../controller/webhook/json-server.ts";
@@ -18,15 +18,15 @@ import { createSharedMetrics } from "../../lib/server/metrics.ts";
 import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import type { Port } from "./hostile-clients.ts";
 
-export interface Cost {
+export interface ResourceUsage {
   /** CPU time of the longest turn of the event loop. So long the program's own work waits. */
-  readonly longestTurnMs: number;
+  readonly longestIterationMs: number;
   /** The most resident memory, beyond that at the start. */
   readonly growthMb: number;
 }
 
 /** A request of the client that a port is meant for. */
-export interface Work {
+export interface SampleRequest {
   readonly path: string;
   /** A number is appended to it, so that the server can't answer from its cache of tokens. */
   readonly tokenPrefix?: string;
@@ -38,7 +38,7 @@ export interface Work {
 }
 
 export interface ServedPort extends Port {
-  readonly work: Work;
+  readonly work: SampleRequest;
 }
 
 const host = "127.0.0.1";
@@ -53,7 +53,7 @@ const reviewer: Pick<KubeClient, "create"> = {
 };
 
 /** The review of a valid pool. It needs nearly all memory for bodies, so a leak gets it refused. */
-function largestReview(namespace: string): Work {
+function largestReview(namespace: string): SampleRequest {
   const padding = Array.from({ length: MAX_VALUES - 100 }, () => 0);
   const object = { metadata: { name: "a" }, spec: { addresses: ["192.0.2.0/28"] } };
   const request = { uid: "x", operation: "CREATE", namespace, object, padding };
@@ -119,12 +119,12 @@ collectGarbageEarly();
 process.send?.(await PORTS[process.argv[2] as PortName]());
 const startBytes = process.memoryUsage.rss();
 let lastMs = cpuMs();
-let cost: Cost = { longestTurnMs: 0, growthMb: 0 };
+let cost: ResourceUsage = { longestIterationMs: 0, growthMb: 0 };
 
 function measure(): void {
   const growthMb = (process.memoryUsage.rss() - startBytes) / 2 ** 20;
   cost = {
-    longestTurnMs: Math.round(Math.max(cost.longestTurnMs, cpuMs() - lastMs)),
+    longestIterationMs: Math.round(Math.max(cost.longestIterationMs, cpuMs() - lastMs)),
     growthMb: Math.round(Math.max(cost.growthMb, growthMb)),
   };
   lastMs = cpuMs();
@@ -135,5 +135,5 @@ process.on("disconnect", () => process.exit(0));
 process.on("message", () => {
   measure();
   process.send?.(cost);
-  cost = { longestTurnMs: 0, growthMb: 0 };
+  cost = { longestIterationMs: 0, growthMb: 0 };
 });

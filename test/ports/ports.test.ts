@@ -9,20 +9,24 @@ import { expect, test } from "vitest";
 import { pause, poll } from "../../lab/poll.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { attack, HOSTILE_CLIENTS, type Port } from "./hostile-clients.ts";
-import type { Cost, PortName, ServedPort, Work } from "./ports-program.ts";
+import type { ResourceUsage, PortName, ServedPort, SampleRequest } from "./ports-program.ts";
 
 /** An attack lasts this long, and then until another client has got an answer. */
 const ATTACK_MS = 2_000;
 /** Far above the usual costs. Without the limits, an attack takes several times as much. */
-const MAX_TURN_MS = 500;
+const MAX_ITERATION_MS = 500;
 const MAX_GROWTH_MB = 80;
 /** Only ends a test that hangs. */
 const TIMEOUT_MS = 900_000;
 /** During an attack, a port may refuse its work, but must still answer. */
-const ANY_REQUEST: Work = { path: "/unknown", expected: "not found" };
+const ANY_REQUEST: SampleRequest = { path: "/unknown", expected: "not found" };
 
 /** Repeats a request until it gets the expected response. */
-async function expectAnswer({ host, port, tls }: Port, work: Work, when: string): Promise<void> {
+async function expectAnswer(
+  { host, port, tls }: Port,
+  work: SampleRequest,
+  when: string,
+): Promise<void> {
   const { path, tokenPrefix, body, expected } = work;
   const token = tokenPrefix && { authorization: `Bearer ${tokenPrefix}${Math.random()}` };
   const headers = { ...work.headers, ...token };
@@ -45,7 +49,7 @@ test.concurrent.each<PortName>(["health", "metrics", "webhooks", "ui"])(
     const program = fork(join(import.meta.dirname, "ports-program.ts"), [name], { execArgv: [] });
     const ended = once(program, "exit").then(() => Promise.reject(new Error("the program ended")));
     const next = async <T>(): Promise<T> => (await once(program, "message"))[0];
-    const costs: Record<string, Cost> = {};
+    const costs: Record<string, ResourceUsage> = {};
     const play = async (): Promise<void> => {
       const port = await next<ServedPort>();
       await expectAnswer(port, port.work, "at the start");
@@ -56,13 +60,13 @@ test.concurrent.each<PortName>(["health", "metrics", "webhooks", "ui"])(
         await Promise.all([answered, attack(client, port, answered)]);
         await expectAnswer(port, port.work, `after ${client.name}`);
         program.send("cost");
-        costs[client.name] = await next<Cost>();
+        costs[client.name] = await next<ResourceUsage>();
       }
     };
     await Promise.race([play(), ended]).finally(() => program.kill());
     console.table(costs);
     const tooCostly = Object.entries(costs).filter(
-      ([, cost]) => cost.longestTurnMs > MAX_TURN_MS || cost.growthMb > MAX_GROWTH_MB,
+      ([, cost]) => cost.longestIterationMs > MAX_ITERATION_MS || cost.growthMb > MAX_GROWTH_MB,
     );
     expect(tooCostly).toEqual([]);
   },

@@ -1,7 +1,7 @@
 /** Which kinds of failures are active, and when they last ended. */
 
 import type { Instant } from "../../speaker/state-machine/machine.ts";
-import type { FaultKind } from "./world.ts";
+import type { FaultKind } from "./cluster-state.ts";
 
 export class FaultTracker {
   /** Number of failures that have begun, by kind. */
@@ -20,7 +20,7 @@ export class FaultTracker {
   }
 
   /** Start of the time without failures, except for these kinds. Undefined while there is one. */
-  quietSince(except: readonly FaultKind[]): Instant | undefined {
+  faultFreeSince(except: readonly FaultKind[]): Instant | undefined {
     for (const [kind, count] of this.#active) {
       if (count > 0 && !except.includes(kind)) return undefined;
     }

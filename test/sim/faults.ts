@@ -4,14 +4,14 @@
  */
 
 import { PROFILES } from "../../speaker/election/timing.ts";
+import type { FaultKind } from "./cluster-state.ts";
 import type { Cluster } from "./cluster.ts";
 import { type NodeId, nodeName } from "./events.ts";
 import { GOOD_LINKS, type HostId, type LinkQuality } from "./links.ts";
 import type { SimNode } from "./node.ts";
-import type { FaultKind } from "./world.ts";
 
 /** Ends a failure. Calling it again has no effect. */
-export type End = () => void;
+export type EndFault = () => void;
 
 /**
  * Time from the start of a process until it can take part: it lists, joins, and waits for its data
@@ -115,11 +115,11 @@ export interface Slowness {
 }
 
 /** The speakers stall, read what they receive late, and get less CPU time. */
-export function busy(
+export function overload(
   cluster: Cluster,
   nodes: readonly NodeId[],
   { stallMs, readDelayMs = 0, slowdown = 1 }: Slowness,
-): End {
+): EndFault {
   const end = cluster.fault("busy", `${list(nodes)} for ${stallMs.toFixed(0)} ms in each second`);
   let isOver = false;
   const stall = (node: SimNode): void => {
@@ -141,7 +141,7 @@ export function busy(
 }
 
 /** The client repeats the node's last datagrams to all speakers, five times per second. */
-export function replay(cluster: Cluster, node: NodeId): End {
+export function replay(cluster: Cluster, node: NodeId): EndFault {
   const end = cluster.fault("replay", nodeName(node));
   const recorded = [...cluster.node(node).lastSent];
   let isOver = false;
@@ -170,13 +170,13 @@ export function comeBack(cluster: Cluster, node: NodeId): void {
 }
 
 /** No packet gets from one set of hosts to the other, in this direction. */
-export function cut(
+export function block(
   cluster: Cluster,
   from: readonly HostId[],
   to: readonly HostId[],
   kind: FaultKind = "oneWay",
-): End {
-  return cutPairs(cluster, directed(from, to), { kind, text: `${list(from)} -> ${list(to)}` });
+): EndFault {
+  return blockPairs(cluster, directed(from, to), { kind, text: `${list(from)} -> ${list(to)}` });
 }
 
 /** Two sides that can't reach each other. Other hosts can reach both. */
@@ -185,8 +185,8 @@ export function partition(
   left: readonly HostId[],
   right: readonly HostId[],
   kind: FaultKind = "partition",
-): End {
-  return cutPairs(cluster, [...directed(left, right), ...directed(right, left)], {
+): EndFault {
+  return blockPairs(cluster, [...directed(left, right), ...directed(right, left)], {
     kind,
     text: `${list(left)} | ${list(right)}`,
   });
@@ -200,18 +200,18 @@ function directed(from: readonly HostId[], to: readonly HostId[]): Direction[] {
   );
 }
 
-function cutPairs(
+function blockPairs(
   cluster: Cluster,
   pairs: readonly Direction[],
   { kind, text }: { readonly kind: FaultKind; readonly text: string },
-): End {
-  for (const [left, right] of pairs) cluster.perform({ kind: "cut", from: left, to: right });
+): EndFault {
+  for (const [left, right] of pairs) cluster.perform({ kind: "block", from: left, to: right });
   const end = cluster.fault(kind, text);
   let isOver = false;
   return () => {
     if (isOver) return;
     isOver = true;
-    for (const [left, right] of pairs) cluster.perform({ kind: "mend", from: left, to: right });
+    for (const [left, right] of pairs) cluster.perform({ kind: "unblock", from: left, to: right });
     end();
   };
 }
@@ -219,7 +219,7 @@ function cutPairs(
 /** The switch forwards nothing. */
 export function blackout(cluster: Cluster, ms: number): void {
   const hosts = [cluster.client, cluster.gateway, ...cluster.nodes.map(({ id }) => id)];
-  cluster.at(cluster.now + ms, cut(cluster, hosts, hosts, "blackout"));
+  cluster.at(cluster.now + ms, block(cluster, hosts, hosts, "blackout"));
 }
 
 /**
@@ -237,8 +237,8 @@ export function unplug(
   cluster: Cluster,
   node: NodeId,
   { carrier = false, uplink = false, kind = "flap" }: UnplugOptions,
-): End {
-  const unreachable = others(cluster, node).filter(
+): EndFault {
+  const unreachable = otherHosts(cluster, node).filter(
     (host) => !uplink || host < cluster.nodes.length,
   );
   const end = partition(cluster, [node], unreachable, kind);
@@ -253,12 +253,12 @@ export function unplug(
 }
 
 /** The node can send, but receives nothing. */
-export function dropInbound(cluster: Cluster, node: NodeId): End {
-  return cut(cluster, others(cluster, node), [node], "inbound");
+export function dropInbound(cluster: Cluster, node: NodeId): EndFault {
+  return block(cluster, otherHosts(cluster, node), [node], "inbound");
 }
 
 /** The links lose and delay packets. */
-export function degrade(cluster: Cluster, quality: Partial<LinkQuality>): End {
+export function degradeLinks(cluster: Cluster, quality: Partial<LinkQuality>): EndFault {
   cluster.perform({ kind: "quality", quality: { ...GOOD_LINKS, ...quality } });
   const end = cluster.fault("loss", JSON.stringify(quality));
   return () => {
@@ -279,11 +279,11 @@ export function loseApi(
     `${list(nodes)} ${ms.toFixed(0)} ms`,
   );
   for (const node of nodes) {
-    if (way === "away") cluster.api.goAway(node, cluster.now);
+    if (way === "away") cluster.api.disconnect(node, cluster.now);
     else cluster.api.hang(node, cluster.now);
   }
   cluster.at(cluster.now + ms, (now) => {
-    for (const node of nodes) cluster.api.comeBack(node, now);
+    for (const node of nodes) cluster.api.reconnect(node, now);
     end();
   });
 }
@@ -313,7 +313,7 @@ export function allHosts(cluster: Cluster): HostId[] {
 }
 
 /** All hosts except one. */
-export function others(cluster: Cluster, node: NodeId): readonly HostId[] {
+export function otherHosts(cluster: Cluster, node: NodeId): readonly HostId[] {
   return allHosts(cluster).filter((host) => host !== node);
 }
 

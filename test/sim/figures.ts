@@ -8,10 +8,10 @@ import { strict as assert } from "node:assert";
 import type { Profile } from "../../speaker/election/timing.ts";
 import { PROFILES } from "../../speaker/election/timing.ts";
 import { Cluster } from "./cluster.ts";
-import { groupRows, pick } from "./draw.ts";
+import { electors } from "./electors.ts";
 import { type NodeId, nodeIdOf } from "./events.ts";
 import * as faults from "./faults.ts";
-import { machines } from "./machines.ts";
+import { groupRows, pick } from "./random-values.ts";
 
 /** Ethernet, IPv4 and UDP. */
 const HEADER_BYTES = 42;
@@ -37,9 +37,9 @@ interface Traffic {
 
 /** A cluster that has started. */
 function cluster({ nodes, profile = "default", groups = 2 * nodes, seed = 1 }: Setting): Cluster {
-  const machine = machines["election"];
-  assert.ok(machine !== undefined);
-  const made = new Cluster({ seed, nodes, profile: PROFILES[profile], machine, checkers: [] });
+  const elector = electors["election"];
+  assert.ok(elector !== undefined);
+  const made = new Cluster({ seed, nodes, profile: PROFILES[profile], elector, checkers: [] });
   const candidates = made.nodes.map(({ name }) => ({ node: name, score: 0 }));
   for (let index = 0; index < groups; index++) {
     for (const row of groupRows(index, candidates)) made.api.upsert(row, 0);
@@ -80,8 +80,8 @@ function deaths(sim: Cluster, count: number): number[] {
   const times: number[] = [];
   for (let index = 0; index < count; index++) {
     sim.run(1000 * sim.random.next());
-    const survivors = sim.nodes.filter(({ state }) => state === "running");
-    const victim = pick(sim.random, survivors);
+    const running = sim.nodes.filter(({ state }) => state === "running");
+    const victim = pick(sim.random, running);
     const begin = sim.now;
     const deadFor = new Set<NodeId>();
     sim.onEvent = (event) => {
@@ -89,8 +89,8 @@ function deaths(sim: Cluster, count: number): number[] {
       if (nodeIdOf(event.about) === victim.id) deadFor.add(event.node);
     };
     faults.restart(sim, victim.id, DOWN_MS, "powerOff");
-    while (sim.now - begin < DOWN_MS && deadFor.size < survivors.length - 1) sim.run(1);
-    if (deadFor.size === survivors.length - 1) times.push(sim.now - begin);
+    while (sim.now - begin < DOWN_MS && deadFor.size < running.length - 1) sim.run(1);
+    if (deadFor.size === running.length - 1) times.push(sim.now - begin);
     sim.onEvent = () => {};
     sim.runUntil(begin + DOWN_MS + REST_MS);
   }
@@ -105,7 +105,7 @@ function pauses(profile: Profile["name"], ms: number, count: number): number {
     sim.run(500 * sim.random.next());
     const leader = pick(
       sim.random,
-      sim.nodes.filter(({ led }) => led.size > 0),
+      sim.nodes.filter(({ ledVips }) => ledVips.size > 0),
     );
     const before = sim.counters.moves;
     faults.pauseMachine(sim, leader.id, ms);
@@ -119,7 +119,7 @@ function pauses(profile: Profile["name"], ms: number, count: number): number {
 function losses(profile: Profile["name"], loss: number): number {
   const sim = cluster({ nodes: 5, profile });
   const before = sim.counters.moves;
-  faults.degrade(sim, { loss, jitterMs: 2 });
+  faults.degradeLinks(sim, { loss, jitterMs: 2 });
   sim.run(600_000);
   return sim.counters.moves - before;
 }

@@ -10,7 +10,7 @@ export class LeaderTracker {
   /** Number of times that a node replaced a dead leader. */
   takeovers = 0;
   /** VIPs with more than one leader (split brain). */
-  readonly contested = new Set<string>();
+  readonly splitBrainVips = new Set<string>();
   readonly #leaders = new Map<string, Set<NodeId>>();
   readonly #lastLeader = new Map<string, NodeId>();
 
@@ -33,7 +33,7 @@ export class LeaderTracker {
     const leaders = this.#leaders.get(address) ?? new Set();
     leaders.add(node);
     this.#leaders.set(address, leaders);
-    if (leaders.size > 1) this.contested.add(address);
+    if (leaders.size > 1) this.splitBrainVips.add(address);
     const last = this.#lastLeader.get(address);
     if (last !== undefined && last !== node) this.moves += 1;
     this.#lastLeader.set(address, node);
@@ -41,6 +41,6 @@ export class LeaderTracker {
 
   #release(address: string, node: NodeId): void {
     this.#leaders.get(address)?.delete(node);
-    if (this.leadersOf(address).size < 2) this.contested.delete(address);
+    if (this.leadersOf(address).size < 2) this.splitBrainVips.delete(address);
   }
 }

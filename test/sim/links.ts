@@ -34,46 +34,46 @@ export interface LinkCounters {
   /** Lost at random. */
   lost: number;
   /** Lost because the direction was cut. */
-  cut: number;
+  blocked: number;
   duplicated: number;
   late: number;
 }
 
 export class Links {
-  readonly counters: LinkCounters = { sent: 0, lost: 0, cut: 0, duplicated: 0, late: 0 };
+  readonly counters: LinkCounters = { sent: 0, lost: 0, blocked: 0, duplicated: 0, late: 0 };
   quality: LinkQuality = GOOD_LINKS;
   readonly #hosts: number;
-  readonly #cuts: Uint8Array;
+  readonly #blocks: Uint8Array;
   readonly #random: Random;
 
   constructor(hosts: number, random: Random) {
     this.#hosts = hosts;
-    this.#cuts = new Uint8Array(hosts * hosts);
+    this.#blocks = new Uint8Array(hosts * hosts);
     this.#random = random;
   }
 
-  cut(from: HostId, to: HostId): void {
+  block(from: HostId, to: HostId): void {
     const index = from * this.#hosts + to;
-    this.#cuts[index] = (this.#cuts[index] ?? 0) + 1;
+    this.#blocks[index] = (this.#blocks[index] ?? 0) + 1;
   }
 
-  mend(from: HostId, to: HostId): void {
+  unblock(from: HostId, to: HostId): void {
     const index = from * this.#hosts + to;
-    const cuts = this.#cuts[index] ?? 0;
-    if (cuts === 0) throw new Error(`the link from ${from} to ${to} is not cut`);
-    this.#cuts[index] = cuts - 1;
+    const blocks = this.#blocks[index] ?? 0;
+    if (blocks === 0) throw new Error(`the link from ${from} to ${to} is not cut`);
+    this.#blocks[index] = blocks - 1;
   }
 
-  isCut(from: HostId, to: HostId): boolean {
-    return this.#cuts[from * this.#hosts + to] !== 0;
+  isBlocked(from: HostId, to: HostId): boolean {
+    return this.#blocks[from * this.#hosts + to] !== 0;
   }
 
   /** Delay of a packet. Undefined if it's lost. */
   transit(from: HostId, to: HostId): number | undefined {
     const { quality, counters } = this;
     counters.sent += 1;
-    if (this.isCut(from, to)) {
-      counters.cut += 1;
+    if (this.isBlocked(from, to)) {
+      counters.blocked += 1;
       return undefined;
     }
     if (quality.loss > 0 && this.#random.next() < quality.loss) {

@@ -20,12 +20,12 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
 import { SEED, seeds as consecutiveSeeds } from "../seed.ts";
-import { runCanary } from "./canary-run.ts";
+import { electors } from "./electors.ts";
 import { printFigures } from "./figures.ts";
-import { machines } from "./machines.ts";
+import { runMutant } from "./mutant-run.ts";
+import { mutants } from "./mutants.ts";
 import { rules } from "./rules.ts";
 import type { RunResult } from "./run.ts";
-import { canaries } from "./sabotage.ts";
 import { scenarios, SEEDS } from "./scenarios/all.ts";
 import { hasLargeCluster } from "./schedule.ts";
 import { Summary } from "./summary.ts";
@@ -46,30 +46,30 @@ const { values } = parseArgs({
     scenarios: { type: "boolean", default: false },
     only: { type: "string", default: "" },
     rules: { type: "boolean", default: false },
-    canaries: { type: "boolean", default: false },
+    mutants: { type: "boolean", default: false },
     figures: { type: "boolean", default: false },
-    machine: { type: "string", default: "election" },
+    elector: { type: "string", default: "election" },
     threads: { type: "string", default: String(Math.min(4, availableParallelism())) },
     verbose: { type: "boolean", default: false },
   },
 });
 /** Number of events to print for a failed seed. */
-const STORY_EVENTS = values.verbose ? 400 : 60;
+const PRINTED_EVENTS = values.verbose ? 400 : 60;
 /** Cluster sizes in the table by size. */
 const FIGURE_SIZES = "3,10,100";
 /** From this number of seeds on, every kind of event must happen. */
 const MANY_SEEDS = 20;
 
-const machine = machines[values.machine];
-if (machine === undefined) {
-  throw new Error(`no machine ${values.machine}; there are ${Object.keys(machines).join(", ")}`);
+const elector = electors[values.elector];
+if (elector === undefined) {
+  throw new Error(`no machine ${values.elector}; there are ${Object.keys(electors).join(", ")}`);
 }
 const nodes = values.nodes === undefined || values.figures ? undefined : number(values.nodes);
 process.exitCode = (await run()) ? 0 : 1;
 
 async function run(): Promise<boolean> {
   if (values.rules) return runRules();
-  if (values.canaries) return runCanaries();
+  if (values.mutants) return runMutants();
   if (values.scenarios) return runScenarios();
   if (!values.figures) return runAllSeeds();
   printFigures({ nodes: (values.nodes ?? FIGURE_SIZES).split(",").map(number), only: values.only });
@@ -86,7 +86,7 @@ async function runAllSeeds(): Promise<boolean> {
   // A large cluster that began last would keep a single thread busy while the others wait.
   const jobs = seeds
     .toSorted((a, b) => Number(hasLargeCluster(b)) - Number(hasLargeCluster(a)) || a - b)
-    .map((seed): SeedJob => ({ seed, nodes, machine: values.machine }));
+    .map((seed): SeedJob => ({ seed, nodes, elector: values.elector }));
   await runOnThreads(
     "seed-thread.ts",
     jobs,
@@ -111,7 +111,7 @@ async function runScenarios(): Promise<boolean> {
     .filter(({ seeds }) => seeds === undefined || number(values.from) === SEED)
     .flatMap(({ name, seeds = usual }) => {
       const chosen = values.seed === undefined ? seeds : [number(values.seed)];
-      return chosen.map((seed): ScenarioJob => ({ name, seed, machine: values.machine }));
+      return chosen.map((seed): ScenarioJob => ({ name, seed, elector: values.elector }));
     });
   let failed = 0;
   await runOnThreads(
@@ -121,8 +121,8 @@ async function runScenarios(): Promise<boolean> {
     ({ job, error }: ScenarioDone) => {
       if (error !== undefined) failed += 1;
       if (error !== undefined || values.seeds === undefined) {
-        const verdict = error === undefined ? "ok    " : "FAILED";
-        printLine(`${verdict}  ${job.name}, seed ${job.seed}`);
+        const outcome = error === undefined ? "ok    " : "FAILED";
+        printLine(`${outcome}  ${job.name}, seed ${job.seed}`);
         if (error !== undefined) printLine(`  ${error}`);
       }
     },
@@ -144,21 +144,21 @@ async function runRules(): Promise<boolean> {
   return needed === chosen.length;
 }
 
-function runCanaries(): boolean {
-  const survivors = canaries.filter((canary) => {
-    const { seed, others } = runCanary(canary);
-    const verdict =
+function runMutants(): boolean {
+  const undetected = mutants.filter((mutant) => {
+    const { seed, others } = runMutant(mutant);
+    const outcome =
       seed === undefined
-        ? `NOT DETECTED by "${canary.rule}"`
-        : `detected by "${canary.rule}", seed ${seed}`;
+        ? `NOT DETECTED by "${mutant.invariant}"`
+        : `detected by "${mutant.invariant}", seed ${seed}`;
     const earlier = others.length === 0 ? "" : `, before by ${others.join(", ")}`;
-    printLine(`${canary.name}: ${verdict}${earlier} (${canary.broken})`);
+    printLine(`${mutant.name}: ${outcome}${earlier} (${mutant.defect})`);
     return seed === undefined;
   });
   process.stdout.write(
-    `sim: ${canaries.length - survivors.length} of ${canaries.length} canaries detected\n`,
+    `sim: ${mutants.length - undetected.length} of ${mutants.length} canaries detected\n`,
   );
-  return survivors.length === 0;
+  return undetected.length === 0;
 }
 
 function printResult(result: RunResult, tookMs: number): void {
@@ -171,13 +171,13 @@ function printResult(result: RunResult, tookMs: number): void {
     `${(result.virtualMs / 1000).toFixed(0)} s in ${tookMs.toFixed(0)} ms`,
     `${result.moves} moves`,
     `longest overlap ${result.longestOverlapMs.toFixed(0)} ms`,
-    JSON.stringify(result.applied),
+    JSON.stringify(result.checks),
   ];
   printLine(`seed ${seed}: ${figures.join(", ")}`);
   if (violation === undefined) return;
-  for (const event of result.story.slice(-STORY_EVENTS)) printLine(`  ${event}`);
+  for (const event of result.recentEvents.slice(-PRINTED_EVENTS)) printLine(`  ${event}`);
   const nodesFlag = nodes === undefined ? "" : ` --nodes ${nodes}`;
-  printLine(`FAILED seed ${seed}: ${violation.rule}: ${violation.message}`);
+  printLine(`FAILED seed ${seed}: ${violation.invariant}: ${violation.message}`);
   printLine(`  again: npm run sim -- --seed ${seed}${nodesFlag}`);
 }
 

@@ -76,8 +76,8 @@ export class NaiveElection extends FakeElector {
     for (const address of new Set([...this.#rows.keys(), ...this.#led])) {
       const candidates = this.#rows.get(address)?.candidates ?? [];
       // Each address begins with another candidate.
-      const turn = address.charCodeAt(address.length - 1) % Math.max(1, candidates.length);
-      const first = [...candidates.slice(turn), ...candidates.slice(0, turn)]
+      const offset = address.charCodeAt(address.length - 1) % Math.max(1, candidates.length);
+      const first = [...candidates.slice(offset), ...candidates.slice(0, offset)]
         .sort((a, b) => returnedAt(b) - returnedAt(a))
         .find(({ node }) => isAlive(node));
       const mine = first?.node === this.#options.node;

@@ -50,19 +50,19 @@ describe("datagrams", () => {
   });
 
   test("a cut direction carries nothing, the other one does; two cuts must both end", () => {
-    perform({ kind: "cut", from: 0, to: 1 });
-    perform({ kind: "cut", from: 0, to: 1 });
+    perform({ kind: "block", from: 0, to: 1 });
+    perform({ kind: "block", from: 0, to: 1 });
     perform({ kind: "datagram", from: 0, to: to(1), bytes: bytes("a") });
     perform({ kind: "datagram", from: 1, to: to(0), bytes: bytes("a") });
-    perform({ kind: "mend", from: 0, to: 1 });
+    perform({ kind: "unblock", from: 0, to: 1 });
     perform({ kind: "datagram", from: 0, to: to(1), bytes: bytes("a") });
     run(10);
     expect(arrived.map(({ host }) => host)).toEqual([0]);
-    perform({ kind: "mend", from: 0, to: 1 });
+    perform({ kind: "unblock", from: 0, to: 1 });
     perform({ kind: "datagram", from: 0, to: to(1), bytes: bytes("a") });
     run(10);
     expect(arrived.map(({ host }) => host)).toEqual([0, 1]);
-    expect(network.links.counters.cut).toBe(2);
+    expect(network.links.counters.blocked).toBe(2);
   });
 
   test("are lost, doubled and overtaken as often as the quality says", () => {
@@ -95,7 +95,7 @@ describe("datagrams", () => {
   });
 
   test("the same seed gives the same run", () => {
-    const story = (): string => {
+    const recentEvents = (): string => {
       const twin = new Network(ADDRESSES, seededRandom(7));
       twin.handle({ kind: "process", host: 1, isRunning: true }, 0);
       twin.handle(
@@ -111,7 +111,7 @@ describe("datagrams", () => {
       }
       return JSON.stringify(outputs);
     };
-    expect(story()).toBe(story());
+    expect(recentEvents()).toBe(recentEvents());
   });
 });
 

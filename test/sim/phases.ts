@@ -1,12 +1,12 @@
 /** Phases with failures. Each begins now, and returns the time until its failures have ended. */
 
 import type { Random } from "../../speaker/state-machine/machine.ts";
+import type { FaultKind } from "./cluster-state.ts";
 import type { Cluster } from "./cluster.ts";
-import { between, groupRows, pick, shuffled, someNodes } from "./draw.ts";
 import { nodeName } from "./events.ts";
 import * as faults from "./faults.ts";
 import { FIRST_INTERFACE } from "./interfaces.ts";
-import type { FaultKind } from "./world.ts";
+import { randomInt, groupRows, pick, shuffled, randomNodes } from "./random-values.ts";
 
 export interface Phase {
   readonly name: FaultKind;
@@ -15,7 +15,7 @@ export interface Phase {
 }
 
 /** Phases that are useful only without other failures. */
-export const QUIET_PHASES: readonly FaultKind[] = [
+export const STANDALONE_PHASES: readonly FaultKind[] = [
   "pause",
   "inbound",
   "flap",
@@ -32,7 +32,7 @@ const LASTING_MS = 9000;
 const shortPauses: Phase = {
   name: "pause",
   begin(cluster, random) {
-    const count = between(random, 5, 15);
+    const count = randomInt(random, 5, 15);
     for (let index = 0; index < count; index++) {
       const at = cluster.now + random.next() * 4000;
       const node = pick(random, cluster.nodes).id;
@@ -52,7 +52,7 @@ const longPauses: Phase = {
   name: "machinePause",
   begin(cluster, random) {
     let last = 0;
-    for (const node of someNodes(cluster, random, cluster.nodes.length / 2)) {
+    for (const node of randomNodes(cluster, random, cluster.nodes.length / 2)) {
       const at = random.next() * 1500;
       const ms = 200 + 3500 * random.next() ** 2;
       const pause = random.next() < 0.5 ? faults.pauseMachine : faults.pauseProcess;
@@ -68,7 +68,7 @@ const blackouts: Phase = {
   name: "blackout",
   begin(cluster, random) {
     let at = 0;
-    for (let left = between(random, 1, 3); left > 0; left--) {
+    for (let left = randomInt(random, 1, 3); left > 0; left--) {
       const ms = 200 + 4800 * random.next() ** 2;
       cluster.at(cluster.now + at, () => faults.blackout(cluster, ms));
       at += ms + 2000 * random.next();
@@ -89,8 +89,8 @@ const pairs: Phase = {
       cluster.nodes.map(({ id }) => id),
     );
     if (left === undefined || right === undefined) return 0;
-    const ends = [faults.cut(cluster, [left], [right], "pair")];
-    if (random.next() < 0.6) ends.push(faults.cut(cluster, [right], [left], "pair"));
+    const ends = [faults.block(cluster, [left], [right], "pair")];
+    if (random.next() < 0.6) ends.push(faults.block(cluster, [right], [left], "pair"));
     const other = pick(random, [crashes, powerOffs, stops, updates, rows]);
     const ms = Math.max(4000, other.begin(cluster, random));
     cluster.at(cluster.now + ms, () => ends.forEach((end) => end()));
@@ -102,7 +102,7 @@ const partition: Phase = {
   name: "partition",
   begin(cluster, random) {
     const hosts = shuffled(random, faults.allHosts(cluster));
-    const size = between(random, 1, hosts.length - 1);
+    const size = randomInt(random, 1, hosts.length - 1);
     const ms = 100 + 7000 * random.next() ** 2;
     const end = faults.partition(cluster, hosts.slice(0, size), hosts.slice(size));
     cluster.at(cluster.now + ms, end);
@@ -114,9 +114,9 @@ const oneWay: Phase = {
   name: "oneWay",
   begin(cluster, random) {
     const hosts = shuffled(random, faults.allHosts(cluster));
-    const size = between(random, 1, hosts.length - 1);
+    const size = randomInt(random, 1, hosts.length - 1);
     const ms = 100 + 5000 * random.next() ** 2;
-    cluster.at(cluster.now + ms, faults.cut(cluster, hosts.slice(0, size), hosts.slice(size)));
+    cluster.at(cluster.now + ms, faults.block(cluster, hosts.slice(0, size), hosts.slice(size)));
     return ms;
   },
 };
@@ -124,7 +124,7 @@ const oneWay: Phase = {
 const inboundLoss: Phase = {
   name: "inbound",
   begin(cluster, random) {
-    const [node] = someNodes(cluster, random, 1);
+    const [node] = randomNodes(cluster, random, 1);
     // Sometimes longer than the suspicion of membership.
     const ms = 1500 + 8000 * random.next() ** 2;
     if (node !== undefined) cluster.at(cluster.now + ms, faults.dropInbound(cluster, node));
@@ -135,11 +135,11 @@ const inboundLoss: Phase = {
 const flap: Phase = {
   name: "flap",
   begin(cluster, random) {
-    const [node] = someNodes(cluster, random, 1);
+    const [node] = randomNodes(cluster, random, 1);
     const ms = 100 + 4000 * random.next() ** 2;
-    const draw = random.next();
+    const chance = random.next();
     if (node !== undefined) {
-      const plugIn = faults.unplug(cluster, node, { carrier: draw < 0.3, uplink: draw > 0.6 });
+      const plugIn = faults.unplug(cluster, node, { carrier: chance < 0.3, uplink: chance > 0.6 });
       cluster.at(cluster.now + ms, plugIn);
     }
     return ms;
@@ -153,7 +153,7 @@ const crashes: Phase = {
     const isAll = random.next() < 0.2;
     const nodes = isAll
       ? cluster.nodes.map(({ id }) => id)
-      : someNodes(cluster, random, Math.min(5, cluster.nodes.length - 1));
+      : randomNodes(cluster, random, Math.min(5, cluster.nodes.length - 1));
     let last = 0;
     for (const node of nodes) {
       const at = random.next() * (isAll ? 20 : 2000);
@@ -169,7 +169,7 @@ const powerOffs: Phase = {
   name: "powerOff",
   begin(cluster, random) {
     let last = 0;
-    for (const node of someNodes(cluster, random, Math.min(4, cluster.nodes.length / 2))) {
+    for (const node of randomNodes(cluster, random, Math.min(4, cluster.nodes.length / 2))) {
       const at = random.next() * 2000;
       const downMs = 1000 + 4000 * random.next();
       cluster.at(cluster.now + at, () => faults.restart(cluster, node, downMs, "powerOff"));
@@ -186,7 +186,7 @@ const powerOffs: Phase = {
 const absences: Phase = {
   name: "absent",
   begin(cluster, random) {
-    const nodes = someNodes(cluster, random, Math.min(3, cluster.nodes.length - 1));
+    const nodes = randomNodes(cluster, random, Math.min(3, cluster.nodes.length - 1));
     const awayMs = 6500 + 2000 * random.next();
     cluster.fault("absent", `${nodes.map(nodeName).join(", ")} for ${awayMs.toFixed(0)} ms`)();
     for (const node of nodes) {
@@ -195,7 +195,7 @@ const absences: Phase = {
       cluster.at(cluster.now + awayMs, () => faults.comeBack(cluster, node));
     }
     // Long after the last frame about the failed nodes.
-    const index = between(random, 300, 900);
+    const index = randomInt(random, 300, 900);
     cluster.at(cluster.now + 3500, (now) => {
       const end = cluster.fault("rows", "another group");
       const everyone = cluster.nodes.map(({ name }) => ({ node: name, score: 0 }));
@@ -210,15 +210,19 @@ const absences: Phase = {
 const lasting: Phase = {
   name: "busy",
   begin(cluster, random) {
-    const [node] = someNodes(cluster, random, 1);
+    const [node] = randomNodes(cluster, random, 1);
     if (node === undefined) return 0;
     const ends = [faults.replay(cluster, node)];
     const fail = pick(random, [faults.dropInbound, faults.powerOffForGood, faults.killAll]);
     // Stalls delay a verdict by their length, and the hold of a silent speaker leaves little room.
     const stallMs = (fail === faults.killAll ? 150 : 400) * random.next();
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== node);
-    const slowness = { stallMs, readDelayMs: 30 * random.next(), slowdown: between(random, 1, 10) };
-    ends.push(faults.busy(cluster, others, slowness));
+    const slowness = {
+      stallMs,
+      readDelayMs: 30 * random.next(),
+      slowdown: randomInt(random, 1, 10),
+    };
+    ends.push(faults.overload(cluster, others, slowness));
     const end = fail(cluster, node);
     if (end !== undefined) ends.push(end);
     cluster.at(cluster.now + LASTING_MS, () => {
@@ -240,7 +244,7 @@ const stops: Phase = { name: "stop", begin: (cluster, random) => replace(cluster
 
 function replace(cluster: Cluster, random: Random, way: "update" | "stop"): number {
   const gapMs = 50 + 1500 * random.next();
-  const nodes = someNodes(cluster, random, Math.min(6, cluster.nodes.length - 1));
+  const nodes = randomNodes(cluster, random, Math.min(6, cluster.nodes.length - 1));
   for (const [index, node] of nodes.entries()) {
     cluster.at(cluster.now + index * gapMs, () =>
       faults.restart(cluster, node, 1200 + 500 * random.next(), way),
@@ -253,7 +257,7 @@ function replace(cluster: Cluster, random: Random, way: "update" | "stop"): numb
 const storm: Phase = {
   name: "loss",
   begin(cluster, random) {
-    const end = faults.degrade(cluster, {
+    const end = faults.degradeLinks(cluster, {
       loss: 0.01 + 0.15 * random.next() ** 2,
       duplication: 0.05 * random.next(),
       late: 0.05 * random.next(),
@@ -272,13 +276,13 @@ const api: Phase = {
   name: "apiHung",
   begin(cluster, random) {
     const ms = 1000 + 5000 * random.next();
-    for (const node of someNodes(cluster, random, cluster.nodes.length)) {
-      const draw = random.next();
-      if (draw < 0.4) {
+    for (const node of randomNodes(cluster, random, cluster.nodes.length)) {
+      const chance = random.next();
+      if (chance < 0.4) {
         faults.delayApi(cluster, node, { lagMs: 1500 * random.next(), ms });
       } else {
         const lostMs = ms * (0.3 + 0.7 * random.next());
-        faults.loseApi(cluster, [node], lostMs, draw < 0.7 ? "away" : "hung");
+        faults.loseApi(cluster, [node], lostMs, chance < 0.7 ? "away" : "hung");
       }
     }
     changeRows(cluster, random, ms);
@@ -297,12 +301,12 @@ const rows: Phase = {
 const clocks: Phase = {
   name: "clockStep",
   begin(cluster, random) {
-    for (const node of someNodes(cluster, random, cluster.nodes.length)) {
+    for (const node of randomNodes(cluster, random, cluster.nodes.length)) {
       faults.stepClock(cluster, node, (random.next() - 0.5) * 20_000);
     }
     const other = pick(
       random,
-      phases.filter(({ name }) => name !== "clockStep" && !QUIET_PHASES.includes(name)),
+      phases.filter(({ name }) => name !== "clockStep" && !STANDALONE_PHASES.includes(name)),
     );
     return other.begin(cluster, random);
   },
@@ -316,14 +320,14 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
   const end = cluster.fault("rows", "change");
   cluster.at(cluster.now + withinMs, end);
   const groups = [...new Set(cluster.rows().map(({ group }) => group))];
-  for (const group of shuffled(random, groups).slice(0, between(random, 1, 5))) {
+  for (const group of shuffled(random, groups).slice(0, randomInt(random, 1, 5))) {
     const at = cluster.now + random.next() * withinMs * 0.8;
-    const draw = random.next();
+    const chance = random.next();
     const candidates = cluster.nodes
       .filter(() => random.next() < 0.6)
       .map(({ id, name }) => ({
         node: name,
-        sharedIpPenalty: draw > 0.7 ? id % 3 : 0,
+        sharedIpPenalty: chance > 0.7 ? id % 3 : 0,
         score: random.next() < 0.2 ? 1 : 0,
         isLastResort: random.next() < 0.2,
         isCordoned: random.next() < 0.2,
@@ -332,13 +336,13 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
       }));
     cluster.at(at, (now) => {
       for (const row of cluster.rows().filter((row) => row.group === group)) {
-        if (draw < 0.3) cluster.api.remove(row.address, now);
-        if (draw < 0.2) cluster.at(now + 30, (later) => cluster.api.upsert(row, later));
-        if (draw >= 0.3) cluster.api.upsert({ ...row, candidates }, now);
+        if (chance < 0.3) cluster.api.remove(row.address, now);
+        if (chance < 0.2) cluster.at(now + 30, (later) => cluster.api.upsert(row, later));
+        if (chance >= 0.3) cluster.api.upsert({ ...row, candidates }, now);
       }
     });
   }
-  const index = groups.length + between(random, 100, 200);
+  const index = groups.length + randomInt(random, 100, 200);
   const everyone = cluster.nodes.map(({ id }) => ({ node: nodeName(id), score: 0 }));
   cluster.at(cluster.now + random.next() * withinMs * 0.8, (now) =>
     groupRows(index, everyone).forEach((row) => cluster.api.upsert(row, now)),

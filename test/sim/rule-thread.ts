@@ -29,9 +29,9 @@ function problem(): string | undefined {
   try {
     for (let seed = 1; seed <= SEEDS; seed++) scenario.run(seed);
   } catch (error) {
-    const isVerdict =
+    const isCheckFailure =
       error instanceof Error && ["AssertionError", "Violation"].includes(error.name);
-    return isVerdict ? undefined : `the code is broken without it: ${String(error)}`;
+    return isCheckFailure ? undefined : `the code is broken without it: ${String(error)}`;
   }
   return `"${scenario.name}" passes without it`;
 }

@@ -4,26 +4,26 @@ import { seededRandom } from "../../lib/runtime/random.ts";
 import { PROFILES } from "../../speaker/election/timing.ts";
 import type { Instant } from "../../speaker/state-machine/machine.ts";
 import { allCheckers } from "./checkers/all.ts";
-import { Cluster, type MachineFactory } from "./cluster.ts";
+import { type FaultKind, Violation } from "./cluster-state.ts";
+import { Cluster, type ElectorFactory } from "./cluster.ts";
 import { describeEvent } from "./events.ts";
 import type { LinkCounters } from "./links.ts";
 import {
-  addQuirks,
+  randomizeArpBehavior,
   failbackOf,
   groupsOf,
-  isBareIn,
+  hasSilentNetwork,
   nodesOf,
   scheduleFaults,
   scheduleReadiness,
   START_UP_MS,
 } from "./schedule.ts";
-import { type FaultKind, Violation } from "./world.ts";
 
 export interface RunOptions {
   readonly seed: number;
   /** Number of nodes, instead of the one from the seed. */
   readonly nodes: number | undefined;
-  readonly machine: MachineFactory;
+  readonly elector: ElectorFactory;
   /** Receives the cluster before it runs, for checks of its state. */
   readonly onStart?: (cluster: Cluster) => void;
   /** Turns encryption off, whatever the seed says. */
@@ -36,7 +36,7 @@ export interface RunResult {
   readonly nodes: number;
   readonly groups: number;
   /** The nodes have no default route, and the other hosts only listen. */
-  readonly isBare: boolean;
+  readonly isSilent: boolean;
   readonly failback: Cluster["failback"];
   readonly readinessChanges: number;
   readonly virtualMs: Instant;
@@ -45,24 +45,24 @@ export interface RunResult {
   readonly links: LinkCounters;
   readonly unread: number;
   readonly faults: ReadonlyMap<FaultKind, number>;
-  /** Number of checks per rule. */
-  readonly applied: Readonly<Record<string, number>>;
+  /** Number of checks per invariant. */
+  readonly checks: Readonly<Record<string, number>>;
   readonly longestOverlapMs: number;
   readonly longestLossyOverlapMs: number;
-  readonly violation: { readonly rule: string; readonly message: string } | undefined;
-  /** The last events, if a rule is broken. */
-  readonly story: readonly string[];
+  readonly violation: { readonly invariant: string; readonly message: string } | undefined;
+  /** The last events, if a invariant is broken. */
+  readonly recentEvents: readonly string[];
 }
 
 /** One of this number of seeds uses encryption. */
 const ENCRYPTED_EVERY = 7;
 const KEY = Uint8Array.from({ length: 32 }, (_, index) => index);
 
-/** Runs a seed to its end, or to the first broken rule. A seed always gives the same events. */
+/** Runs a seed to its end, or to the first broken invariant. A seed always gives the same events. */
 export function runSeed({
   seed,
   nodes: wanted,
-  machine,
+  elector,
   onStart,
   isClear = false,
 }: RunOptions): RunResult {
@@ -70,18 +70,18 @@ export function runSeed({
   const orderRandom = seededRandom(seed ^ 0x0bde);
   const nodes = wanted ?? nodesOf(seed, random);
   const keys = !isClear && seed % ENCRYPTED_EVERY === 3 && nodes <= 16 ? [KEY] : [];
-  const rules = allCheckers(keys);
+  const checkers = allCheckers(keys);
   const cluster = new Cluster({
     seed,
     nodes,
     profile: PROFILES.default,
-    machine,
-    checkers: Object.values(rules),
+    elector,
+    checkers: Object.values(checkers),
     keys,
-    isBare: isBareIn(seed),
+    isSilent: hasSilentNetwork(seed),
     failback: failbackOf(orderRandom),
   });
-  addQuirks(cluster, random);
+  randomizeArpBehavior(cluster, random);
   onStart?.(cluster);
   const groups = groupsOf(random, nodes);
   for (const row of groups.flat()) cluster.api.upsert(row, 0);
@@ -92,8 +92,8 @@ export function runSeed({
   const violation = catchViolation(() => {
     while (cluster.now < schedule.endsAt()) cluster.run(1000);
     cluster.finish();
-    const quietSince = cluster.quietSince();
-    if (quietSince === undefined || cluster.now - quietSince < 4000) {
+    const faultFreeSince = cluster.faultFreeSince();
+    if (faultFreeSince === undefined || cluster.now - faultFreeSince < 4000) {
       cluster.fail("the schedule ends without faults", "faults are still active");
     }
   });
@@ -101,7 +101,7 @@ export function runSeed({
     seed,
     nodes,
     groups: groups.length,
-    isBare: cluster.isBare,
+    isSilent: cluster.isSilent,
     failback: cluster.failback,
     readinessChanges: cluster.nodes.flatMap(({ id }) => cluster.api.readinessChanges(id)).length,
     virtualMs: cluster.now,
@@ -110,18 +110,20 @@ export function runSeed({
     links: cluster.network.links.counters,
     unread: cluster.network.unread,
     faults: cluster.counters.faults,
-    applied: Object.fromEntries(
-      Object.entries(rules).map(([name, { applied }]) => [name, applied]),
+    checks: Object.fromEntries(
+      Object.entries(checkers).map(([name, { checks }]) => [name, checks]),
     ),
-    longestOverlapMs: rules.overlap.longestMs,
-    longestLossyOverlapMs: rules.overlap.longestLossyMs,
+    longestOverlapMs: checkers.splitBrain.longestMs,
+    longestLossyOverlapMs: checkers.splitBrain.longestLossyMs,
     violation:
-      violation === undefined ? undefined : { rule: violation.rule, message: violation.message },
-    story: violation === undefined ? [] : cluster.story.map(describeEvent),
+      violation === undefined
+        ? undefined
+        : { invariant: violation.invariant, message: violation.message },
+    recentEvents: violation === undefined ? [] : cluster.recentEvents.map(describeEvent),
   };
 }
 
-/** A broken rule is a result, and so is an error in the machine. */
+/** A broken invariant is a result, and so is an error in the machine. */
 function catchViolation(run: () => void): Violation | undefined {
   try {
     run();

@@ -1,14 +1,14 @@
 /** A thread that runs scenarios. */
 
 import { parentPort } from "node:worker_threads";
-import { machines } from "./machines.ts";
+import { electors } from "./electors.ts";
 import { scenarios } from "./scenarios/all.ts";
 import type { ScenarioDone, ScenarioJob } from "./threads.ts";
 
 parentPort?.on("message", (job: ScenarioJob) => {
   let error: string | undefined;
   try {
-    scenarios.find(({ name }) => name === job.name)?.run(job.seed, machines[job.machine]);
+    scenarios.find(({ name }) => name === job.name)?.run(job.seed, electors[job.elector]);
   } catch (thrown) {
     error = thrown instanceof Error ? thrown.message : String(thrown);
   }

@@ -1,14 +1,14 @@
 /** A thread that runs seeds one after another, on request. */
 
 import { parentPort } from "node:worker_threads";
-import { machines } from "./machines.ts";
+import { electors } from "./electors.ts";
 import { runSeed } from "./run.ts";
 import type { SeedDone, SeedJob } from "./threads.ts";
 
-parentPort?.on("message", ({ seed, nodes, machine }: SeedJob) => {
+parentPort?.on("message", ({ seed, nodes, elector }: SeedJob) => {
   const begin = performance.now();
-  const factory = machines[machine];
-  if (factory === undefined) throw new Error(`no machine ${machine}`);
-  const result = runSeed({ seed, nodes, machine: factory });
+  const factory = electors[elector];
+  if (factory === undefined) throw new Error(`no machine ${elector}`);
+  const result = runSeed({ seed, nodes, elector: factory });
   parentPort?.postMessage({ result, tookMs: performance.now() - begin } satisfies SeedDone);
 });

@@ -19,13 +19,19 @@ import { PacketLoop } from "../../speaker/packet-thread/packet-loop.ts";
 import type { Instant, Random } from "../../speaker/state-machine/machine.ts";
 import type { NodeId } from "./events.ts";
 import { bytesOf, readFrame, readHostCheck } from "./frames.ts";
+import { intercept } from "./intercept.ts";
 import { interfaceTo } from "./interfaces.ts";
 import type { LocalClock } from "./local-clock.ts";
 import type { Arrival, NetworkInput } from "./network.ts";
-import { wrapped } from "./wrapped.ts";
 
 /** CPU time in milliseconds, about that of a small server. */
-const COST_MS = { turn: 0.02, systemCall: 0.02, byte: 0.000_2, input: 0.04, output: 0.01 } as const;
+const COST_MS = {
+  iteration: 0.02,
+  systemCall: 0.02,
+  byte: 0.000_2,
+  input: 0.04,
+  output: 0.01,
+} as const;
 /** Packets that a socket keeps for a process that doesn't read. */
 const SOCKET_PACKETS = 512;
 const PORT = 7947;
@@ -36,7 +42,7 @@ const SILENT_TCP = { connected: () => "pending" as const, abort: () => {} };
 const POLLER = { add: () => {}, remove: () => {}, wait: () => [] };
 
 /** The machine that the process runs on. */
-export interface Host {
+export interface SpeakerHost {
   readonly id: NodeId;
   readonly address: string;
   readonly clock: LocalClock;
@@ -58,7 +64,7 @@ interface Queue<Item> {
 }
 
 export class SpeakerProcess {
-  readonly #host: Host;
+  readonly #host: SpeakerHost;
   readonly #loop: PacketLoop;
   readonly #interfaces: FakeInterfaceMonitor;
   readonly #queues = new Set<Queue<unknown>>();
@@ -71,7 +77,7 @@ export class SpeakerProcess {
   /** The time of the run that the thread has worked up to. */
   #now: Instant;
 
-  constructor(host: Host, elector: Elector, links: readonly Link[], now: Instant) {
+  constructor(host: SpeakerHost, elector: Elector, links: readonly Link[], now: Instant) {
     this.#host = host;
     this.#now = now;
     this.#interfaces = new FakeInterfaceMonitor(links);
@@ -108,9 +114,9 @@ export class SpeakerProcess {
   }
 
   /** Runs one turn. Returns when the next one is due, unless something arrives earlier. */
-  turn(now: Instant): Instant | "stopped" {
+  iterate(now: Instant): Instant | "stopped" {
     this.#now = Math.max(this.#now, now);
-    this.#spend(COST_MS.turn);
+    this.#spend(COST_MS.iteration);
     if (!this.#loop.work(this.#ready())) return "stopped";
     const { clock } = this.#host;
     const waitMs = this.#loop.beginWait();
@@ -162,7 +168,7 @@ export class SpeakerProcess {
         isForwarded: ({ address }) =>
           address === API_SERVICE.address || host.forwardsTo(address, this.#now),
       }),
-      elector: wrapped(elector, (handle, input) => {
+      elector: intercept(elector, (handle, input) => {
         const outputs = handle(input);
         this.#spend(COST_MS.input + outputs.length * COST_MS.output);
         return outputs;

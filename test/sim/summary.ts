@@ -1,7 +1,7 @@
 /** Adds up the results of runs, and checks that every kind of event has happened. */
 
+import type { FaultKind } from "./cluster-state.ts";
 import type { RunResult } from "./run.ts";
-import type { FaultKind } from "./world.ts";
 
 const KINDS: readonly FaultKind[] = [
   "partition",
@@ -31,13 +31,13 @@ export class Summary {
   #longestLossyOverlapMs = 0;
 
   add(result: RunResult): void {
-    const { links, faults, applied } = result;
+    const { links, faults, checks } = result;
     const counts: Record<string, number> = {
       seeds: 1,
       "seeds with more than five nodes": result.nodes > 5 ? 1 : 0,
       "seeds with two nodes": result.nodes === 2 ? 1 : 0,
       "seeds with three nodes": result.nodes === 3 ? 1 : 0,
-      "seeds with nodes alone": result.isBare ? 1 : 0,
+      "seeds with nodes alone": result.isSilent ? 1 : 0,
       "seeds with failback rank": result.failback === "rank" ? 1 : 0,
       "changes of readiness": result.readinessChanges,
       nodes: result.nodes,
@@ -48,12 +48,13 @@ export class Summary {
       drops: links.lost,
       duplicates: links.duplicated,
       "late packets": links.late,
-      "packets cut off": links.cut,
+      "packets cut off": links.blocked,
     };
     for (const kind of KINDS) counts[`fault ${kind}`] = faults.get(kind) ?? 0;
     counts["restarts"] =
       (faults.get("kill") ?? 0) + (faults.get("stop") ?? 0) + (faults.get("powerOff") ?? 0);
-    for (const [rule, count] of Object.entries(applied)) counts[`rule ${rule} applied`] = count;
+    for (const [checker, count] of Object.entries(checks))
+      counts[`rule ${checker} applied`] = count;
     for (const [name, count] of Object.entries(counts)) {
       this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
     }

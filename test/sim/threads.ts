@@ -10,7 +10,7 @@ import type { RunResult } from "./run.ts";
 export interface SeedJob {
   readonly seed: number;
   readonly nodes: number | undefined;
-  readonly machine: string;
+  readonly elector: string;
 }
 
 export interface SeedDone {
@@ -22,7 +22,7 @@ export interface SeedDone {
 export interface ScenarioJob {
   readonly name: string;
   readonly seed: number;
-  readonly machine: string;
+  readonly elector: string;
 }
 
 export interface ScenarioDone {

@@ -1,37 +1,37 @@
-/** Every rule, new for each run. */
+/** Every invariant, new for each run. */
 
-import { CutOff } from "./cut-off.ts";
-import { Explained } from "./explained.ts";
-import { Flap } from "./flap.ts";
-import { Growth } from "./growth.ts";
-import { OneLeader } from "./one-leader.ts";
-import { Order } from "./order.ts";
-import { Overlap } from "./overlap.ts";
-import { Served } from "./served.ts";
-import { Sticky } from "./sticky.ts";
+import { IsolationChecker } from "./isolation.ts";
+import { LeaderOrReasonChecker } from "./leader-or-reason.ts";
+import { LinkFlapChecker } from "./link-flap.ts";
+import { NeedlessMoveChecker } from "./needless-move.ts";
+import { OneLeaderChecker } from "./one-leader.ts";
+import { PriorityChecker } from "./priority.ts";
+import { ReachabilityChecker } from "./reachability.ts";
+import { SplitBrainChecker } from "./split-brain.ts";
+import { TermGrowthChecker } from "./term-growth.ts";
 
 export interface AllCheckers {
-  readonly served: Served;
-  readonly explained: Explained;
-  readonly oneLeader: OneLeader;
-  readonly overlap: Overlap;
-  readonly growth: Growth;
-  readonly sticky: Sticky;
-  readonly cutOff: CutOff;
-  readonly flap: Flap;
-  readonly order: Order;
+  readonly reachability: ReachabilityChecker;
+  readonly leaderOrReason: LeaderOrReasonChecker;
+  readonly oneLeader: OneLeaderChecker;
+  readonly splitBrain: SplitBrainChecker;
+  readonly termGrowth: TermGrowthChecker;
+  readonly needlessMove: NeedlessMoveChecker;
+  readonly isolation: IsolationChecker;
+  readonly flap: LinkFlapChecker;
+  readonly priority: PriorityChecker;
 }
 
 export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
   return {
-    served: new Served(),
-    explained: new Explained(),
-    oneLeader: new OneLeader(),
-    overlap: new Overlap(),
-    growth: new Growth(keys),
-    sticky: new Sticky(),
-    cutOff: new CutOff(),
-    flap: new Flap(),
-    order: new Order(),
+    reachability: new ReachabilityChecker(),
+    leaderOrReason: new LeaderOrReasonChecker(),
+    oneLeader: new OneLeaderChecker(),
+    splitBrain: new SplitBrainChecker(),
+    termGrowth: new TermGrowthChecker(keys),
+    needlessMove: new NeedlessMoveChecker(),
+    isolation: new IsolationChecker(),
+    flap: new LinkFlapChecker(),
+    priority: new PriorityChecker(),
   };
 }

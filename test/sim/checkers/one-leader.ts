@@ -5,19 +5,19 @@
  */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeIdOf, nodeName, type SimEvent } from "../events.ts";
-import type { Checker, World } from "../world.ts";
-import { SERVED_WITHIN_MS } from "./served.ts";
+import { SERVED_WITHIN_MS } from "./reachability.ts";
 
 /** Time after the last failure, the last start of a process, and the last change of a row. */
 export const SETTLE_MS = 3000;
 /** In a handover, both nodes answer until the successor's claim arrives. */
 const CLAIM_MS = 50;
 
-export class OneLeader implements Checker {
-  readonly rule = "one leader";
+export class OneLeaderChecker implements Checker {
+  readonly invariant = "one leader";
   /** Number of checked groups. */
-  applied = 0;
+  checks = 0;
   #unsettledAt = 0;
   readonly #handedOverAt = new Map<string, number>();
 
@@ -26,36 +26,36 @@ export class OneLeader implements Checker {
     this.#handedOverAt.set(event.address, event.at);
   }
 
-  tick(world: World): void {
-    const quietSince = world.quietSince(["order"]);
+  tick(cluster: ClusterState): void {
+    const faultFreeSince = cluster.faultFreeSince(["order"]);
     if (
-      quietSince === undefined ||
-      !world.nodes.every((node) => !node.hasProcess || world.hasCurrentView(node.id))
+      faultFreeSince === undefined ||
+      !cluster.nodes.every((node) => !node.hasProcess || cluster.hasCurrentView(node.id))
     ) {
-      this.#unsettledAt = world.now;
+      this.#unsettledAt = cluster.now;
       return;
     }
     // The last node may receive nothing, and then waits for the hold time.
-    const isLastNode = world.nodes.filter(({ state }) => state !== "off").length === 1;
+    const isLastNode = cluster.nodes.filter(({ state }) => state !== "off").length === 1;
     const settleMs = isLastNode ? SERVED_WITHIN_MS : SETTLE_MS;
-    if (world.now - Math.max(quietSince, this.#unsettledAt) < settleMs) return;
-    const groups = Map.groupBy(world.rows(), ({ group }) => group);
-    for (const [group, rows] of groups) this.#checkGroup(world, group, rows);
+    if (cluster.now - Math.max(faultFreeSince, this.#unsettledAt) < settleMs) return;
+    const groups = Map.groupBy(cluster.rows(), ({ group }) => group);
+    for (const [group, rows] of groups) this.#checkGroup(cluster, group, rows);
   }
 
-  #checkGroup(world: World, group: string, rows: readonly AddressRow[]): void {
-    if (world.now - (this.#handedOverAt.get(group) ?? -Infinity) < CLAIM_MS) return;
-    this.applied += 1;
+  #checkGroup(cluster: ClusterState, group: string, rows: readonly AddressRow[]): void {
+    if (cluster.now - (this.#handedOverAt.get(group) ?? -Infinity) < CLAIM_MS) return;
+    this.checks += 1;
     const leaders = new Set<NodeId>();
     for (const { address, candidates } of rows) {
-      const answers = [...world.answers(address)];
+      const answers = [...cluster.answers(address)];
       const names = answers.map(nodeName);
       const able = candidates.filter(
-        ({ node }) => world.nodes[nodeIdOf(node)]?.state === "running",
+        ({ node }) => cluster.nodes[nodeIdOf(node)]?.state === "running",
       );
       if (answers.length > 1 || (answers.length === 0 && able.length > 0)) {
-        world.fail(
-          this.rule,
+        cluster.fail(
+          this.invariant,
           `clients get ${answers.length} nodes for ${address} of group ${group} ` +
             `(${names.join(", ")}); ${able.length} speakers can have it`,
         );
@@ -63,17 +63,20 @@ export class OneLeader implements Checker {
       for (const node of answers) {
         // Without any candidate that can answer, clients remember the last node for a while.
         if (able.length > 0 && !candidates.some((candidate) => candidate.node === nodeName(node))) {
-          world.fail(this.rule, `${nodeName(node)} leads ${address}, but isn't a candidate`);
+          cluster.fail(this.invariant, `${nodeName(node)} leads ${address}, but isn't a candidate`);
         }
-        if (world.nodes[node]?.forwards !== true) {
-          world.fail(this.rule, `clients get ${nodeName(node)} for ${address}, but it has failed`);
+        if (cluster.nodes[node]?.forwards !== true) {
+          cluster.fail(
+            this.invariant,
+            `clients get ${nodeName(node)} for ${address}, but it has failed`,
+          );
         }
         leaders.add(node);
       }
     }
     if (leaders.size > 1) {
       const names = [...leaders].map(nodeName).join(", ");
-      world.fail(this.rule, `the VIPs of group ${group} have different leaders: ${names}`);
+      cluster.fail(this.invariant, `the VIPs of group ${group} have different leaders: ${names}`);
     }
   }
 }

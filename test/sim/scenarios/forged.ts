@@ -5,13 +5,13 @@
 
 import { strict as assert } from "node:assert";
 import type { Random } from "../../../speaker/state-machine/machine.ts";
-import type { MachineFactory } from "../cluster.ts";
-import { between, pick } from "../draw.ts";
+import type { ElectorFactory } from "../cluster.ts";
+import { electors } from "../electors.ts";
 import { nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
-import { machines } from "../machines.ts";
-import { wrapped } from "../wrapped.ts";
-import { type Scenario, Stage } from "./stage.ts";
+import { intercept } from "../intercept.ts";
+import { randomInt, pick } from "../random-values.ts";
+import { type Scenario, Fixture } from "./fixture.ts";
 
 const NODES = 4;
 /** Of a datagram that has a whole message, and isn't encrypted. See `envelope.ts`. */
@@ -30,7 +30,7 @@ function forge(text: string, random: Random, wallMs: number): string {
   // The largest counter that a speaker accepts is among these.
   const large = [2 ** 47, 2 ** 47 + wallMs, Number.MAX_SAFE_INTEGER];
   const numberFor = (value: number): number =>
-    pick(random, [0, value + between(random, 1, 9), ...large]);
+    pick(random, [0, value + randomInt(random, 1, 9), ...large]);
   return JSON.stringify(JSON.parse(text), (key, value: unknown) => {
     if (key === "kind" || random.next() > 0.1) return value;
     if (typeof value === "boolean") return !value;
@@ -42,11 +42,11 @@ function forge(text: string, random: Random, wallMs: number): string {
 
 const forged: Scenario = {
   name: "forged messages with the key end no speaker, and leave every VIP served",
-  run(seed, election = machines["election"]) {
+  run(seed, election = electors["election"]) {
     assert.ok(election !== undefined);
     const heard = { updates: new Set<string>(), others: new Set<string>() };
-    const machine: MachineFactory = (...parts) =>
-      wrapped(election(...parts), (handle, input) => {
+    const elector: ElectorFactory = (...parts) =>
+      intercept(election(...parts), (handle, input) => {
         const outputs = handle(input);
         for (const output of outputs) {
           if (output.kind !== "datagram") continue;
@@ -56,8 +56,8 @@ const forged: Scenario = {
         }
         return outputs;
       });
-    const stage = new Stage({ seed, nodes: NODES, groups: 6, machine, checkers: [] });
-    const { cluster } = stage;
+    const fixture = new Fixture({ seed, nodes: NODES, groups: 6, elector, checkers: [] });
+    const { cluster } = fixture;
     const { random } = cluster;
 
     for (let count = 0; count < 1_000; count++) {
@@ -67,20 +67,20 @@ const forged: Scenario = {
       const text = forge(pick(random, recent), random, wallMs);
       const bytes = Buffer.concat([HEADER, Buffer.from(text)]);
       to.receive({ kind: "datagram", from: "192.0.2.254", bytes }, cluster.now);
-      cluster.resolve(pick(random, stage.addresses()));
-      stage.run(between(random, 0, 10));
+      cluster.resolve(pick(random, fixture.addresses()));
+      fixture.run(randomInt(random, 0, 10));
     }
-    stage.expectServed(30_000);
+    fixture.expectServed(30_000);
     // A forged list with the version of a real one stays until its publisher sends the next.
-    const leader = stage.aLeader();
+    const leader = fixture.anyLeader();
     faults.restart(cluster, leader, 1_500, "update");
-    stage.expectServed(10_000);
+    fixture.expectServed(10_000);
     const settledAt = cluster.now;
     faults.restart(cluster, leader, 1_500, "update");
-    stage.run(10_000);
-    stage.expectNoMoves(settledAt);
-    faults.powerOffForGood(cluster, stage.aLeader());
-    stage.expectServed(1_400);
+    fixture.run(10_000);
+    fixture.expectNoMoves(settledAt);
+    faults.powerOffForGood(cluster, fixture.anyLeader());
+    fixture.expectServed(1_400);
   },
 };
 

@@ -5,45 +5,45 @@
 import { strict as assert } from "node:assert";
 import { REFRESH_MS, RESTART_TIMEOUT_MS } from "../../../speaker/election/timing.ts";
 import type { Cluster } from "../cluster.ts";
-import { groupRows } from "../draw.ts";
 import { macOf, type NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
-import { type Scenario, Stage } from "./stage.ts";
+import { groupRows } from "../random-values.ts";
+import { type Scenario, Fixture } from "./fixture.ts";
 
 const NETWORKS: Readonly<Record<string, (cluster: Cluster) => void>> = {
   "a plain switch": () => {},
   "ARP suppression": ({ network }) => {
-    network.quirks.suppressesArp = true;
+    network.arp.suppressesArp = true;
   },
-  "proxy ARP on the gateway": ({ network, gateway }) => network.quirks.proxies.add(gateway),
-  "proxy ARP on another router": ({ network, client }) => network.quirks.proxies.add(client),
+  "proxy ARP on the gateway": ({ network, gateway }) => network.arp.proxies.add(gateway),
+  "proxy ARP on another router": ({ network, client }) => network.arp.proxies.add(client),
   "an anti-spoofing filter": ({ network }) => {
-    network.quirks.filtersSpoofing = true;
+    network.arp.filtersSpoofing = true;
   },
   "kernels that answer for VIPs": ({ network, nodes }) => {
-    for (const { id } of nodes) network.quirks.kernelsAnswer.add(id);
+    for (const { id } of nodes) network.arp.kernelsAnswer.add(id);
   },
   "kernels that answer for VIPs, also on a Node without a speaker": ({
     network,
     nodes,
     client,
   }) => {
-    for (const id of [client, ...nodes.keys()]) network.quirks.kernelsAnswer.add(id);
+    for (const id of [client, ...nodes.keys()]) network.arp.kernelsAnswer.add(id);
   },
   "rewritten MAC addresses": ({ network, nodes }) => {
-    for (const { id } of nodes) network.quirks.rewrittenMacs.set(id, `02:aa:00:00:ff:0${9 - id}`);
+    for (const { id } of nodes) network.arp.rewrittenMacs.set(id, `02:aa:00:00:ff:0${9 - id}`);
   },
 };
 
 /** Each gets a stage with four nodes, and the leader of a VIP. */
-const EVENTS: Readonly<Record<string, (stage: Stage, leader: NodeId) => void>> = {
-  "a new Service": (stage) => stage.add(500),
-  "a pod that moves to another node": (stage, leader) => {
-    const rows = stage.cluster.rows();
-    for (const { address } of rows) stage.cluster.api.remove(address, stage.cluster.now);
-    stage.run(2_000);
-    const candidates = stage.everyoneBut(leader).slice(0, 1);
-    for (const row of rows) stage.cluster.api.upsert({ ...row, candidates }, stage.cluster.now);
+const EVENTS: Readonly<Record<string, (fixture: Fixture, leader: NodeId) => void>> = {
+  "a new Service": (fixture) => fixture.addVip(500),
+  "a pod that moves to another node": (fixture, leader) => {
+    const rows = fixture.cluster.rows();
+    for (const { address } of rows) fixture.cluster.api.remove(address, fixture.cluster.now);
+    fixture.run(2_000);
+    const candidates = fixture.everyoneBut(leader).slice(0, 1);
+    for (const row of rows) fixture.cluster.api.upsert({ ...row, candidates }, fixture.cluster.now);
   },
   "a power failure": ({ cluster }, leader) => faults.powerOffForGood(cluster, leader),
   "a power failure while datagrams are replayed": ({ cluster }, leader) => {
@@ -52,7 +52,7 @@ const EVENTS: Readonly<Record<string, (stage: Stage, leader: NodeId) => void>> =
   },
   "a power failure while the others stall": ({ cluster }, leader) => {
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
-    faults.busy(cluster, others, { stallMs: 400, readDelayMs: 50 });
+    faults.overload(cluster, others, { stallMs: 400, readDelayMs: 50 });
     faults.powerOffForGood(cluster, leader);
   },
   "k3s-killall.sh on the leader, without an API server": ({ cluster }, leader) => {
@@ -60,25 +60,25 @@ const EVENTS: Readonly<Record<string, (stage: Stage, leader: NodeId) => void>> =
     faults.loseApi(cluster, all, 60_000, "away");
     faults.killAll(cluster, leader);
   },
-  "an upgrade that is stuck": (stage, leader) => {
-    stage.cluster.fault("stop", "the next speaker never starts");
-    stage.cluster.node(leader).stop(stage.cluster.now, false);
-    stage.run(RESTART_TIMEOUT_MS - 4_000);
+  "an upgrade that is stuck": (fixture, leader) => {
+    fixture.cluster.fault("stop", "the next speaker never starts");
+    fixture.cluster.node(leader).stop(fixture.cluster.now, false);
+    fixture.run(RESTART_TIMEOUT_MS - 4_000);
   },
   "a leader that receives nothing": ({ cluster }, leader) => faults.dropInbound(cluster, leader),
   "a leader that answers ARP but drops IP": ({ cluster }, leader) => {
     cluster.fault("partition", "a wrong firewall rule");
     cluster.network.ipLost.add(leader);
   },
-  "a partition that heals, and a power failure on its small side": (stage, leader) => {
-    const { cluster } = stage;
+  "a partition that heals, and a power failure on its small side": (fixture, leader) => {
+    const { cluster } = fixture;
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
     const heal = faults.partition(cluster, [leader, cluster.gateway, cluster.client], others);
-    stage.run(40_000);
+    fixture.run(40_000);
     // The new speaker doesn't know that the others were dead, so they have nothing to refute.
     faults.restart(cluster, leader, 500);
     heal();
-    stage.run(4_000);
+    fixture.run(4_000);
     faults.powerOffForGood(cluster, leader);
   },
 };
@@ -87,26 +87,26 @@ const matrix = Object.entries(NETWORKS).flatMap(([network, prepare]) =>
   Object.entries(EVENTS).map(([event, happen]): Scenario => ({
     name: `with ${network}, clients are served 6 s after ${event}`,
     seeds: [1],
-    run(seed, machine) {
-      const stage = new Stage({ seed, nodes: 4, groups: 8, machine, prepare });
-      stage.expectServed(0, 0);
-      happen(stage, stage.aLeader());
-      stage.expectServed();
+    run(seed, elector) {
+      const fixture = new Fixture({ seed, nodes: 4, groups: 8, elector, prepare });
+      fixture.expectServed(0, 0);
+      happen(fixture, fixture.anyLeader());
+      fixture.expectServed();
     },
   })),
 );
 
 const takenOnce = ["idle", "busy"].map((how): Scenario => ({
   name: `when a node with 100 VIPs dies, each is taken once by ${how} nodes`,
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 300, machine });
-    const { cluster } = stage;
-    const led = stage.led(0);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 300, elector });
+    const { cluster } = fixture;
+    const led = fixture.led(0);
     const begin = cluster.now;
-    if (how === "busy") faults.busy(cluster, [1, 2], { stallMs: 400, readDelayMs: 80 });
+    if (how === "busy") faults.overload(cluster, [1, 2], { stallMs: 400, readDelayMs: 80 });
     faults.powerOffForGood(cluster, 0);
-    stage.expectServed();
-    const taken = stage.events.filter((event) => event.kind === "leads" && event.at >= begin);
+    fixture.expectServed();
+    const taken = fixture.events.filter((event) => event.kind === "leads" && event.at >= begin);
     assert.ok(led.length >= 80);
     assert.equal(taken.length, led.length);
   },
@@ -114,18 +114,18 @@ const takenOnce = ["idle", "busy"].map((how): Scenario => ({
 
 const slowColdStart: Scenario = {
   name: "slow speakers that start with a closed port don't yield to each other in circles",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 4, groups: 40, startUpMs: 0, machine });
-    const { cluster } = stage;
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 4, groups: 40, startUpMs: 0, elector });
+    const { cluster } = fixture;
     const all = cluster.nodes.map(({ id }) => id);
-    faults.busy(cluster, all, { stallMs: 300, readDelayMs: 150 });
+    faults.overload(cluster, all, { stallMs: 300, readDelayMs: 150 });
     for (const id of all) cluster.network.firewalled.add(id);
     const open = cluster.fault("partition", "all ports are closed");
-    stage.run(8_000);
+    fixture.run(8_000);
     cluster.network.firewalled.clear();
     open();
-    stage.expectServed();
-    const losses = stage.events.flatMap((event) => (event.kind === "lost" ? [event] : []));
+    fixture.expectServed();
+    const losses = fixture.events.flatMap((event) => (event.kind === "lost" ? [event] : []));
     const byNodeAndVip = Map.groupBy(losses, ({ node, address }) => `${node} ${address}`);
     const most = Math.max(...byNodeAndVip.values().map(({ length }) => length));
     assert.ok(most <= 2, `a node loses the same VIP ${most} times`);
@@ -135,60 +135,60 @@ const slowColdStart: Scenario = {
 const staleCache: Scenario = {
   name: "a router's wrong ARP entry heals within a minute, whatever caused it",
   seeds: [1],
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
-    const { cluster } = stage;
-    const [address = ""] = stage.addresses();
-    stage.run(40_000);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 1, elector });
+    const { cluster } = fixture;
+    const [address = ""] = fixture.addresses();
+    fixture.run(40_000);
     cluster.fault("oneWay", "only the router sees a wrong announcement");
     for (let round = 0; round < 3; round++) {
-      const mend = faults.cut(cluster, [cluster.client], [0, 1, 2]);
+      const unblock = faults.block(cluster, [cluster.client], [0, 1, 2]);
       cluster.perform({ kind: "announce", from: cluster.client, address });
-      mend();
-      stage.run(1);
+      unblock();
+      fixture.run(1);
       assert.equal(cluster.network.cachedMac(cluster.gateway, address), macOf(cluster.client));
-      stage.expectServed(REFRESH_MS, 0);
+      fixture.expectServed(REFRESH_MS, 0);
     }
   },
 };
 
 const slowDataPlane: Scenario = {
   name: "a handover waits for the successor's data plane without a gap; a failover doesn't wait",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
-    const { cluster } = stage;
-    const [address = ""] = stage.addresses();
-    const first = stage.leader(address);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 1, elector });
+    const { cluster } = fixture;
+    const [address = ""] = fixture.addresses();
+    const first = fixture.leader(address);
     for (const node of cluster.nodes) node.dataPlaneDelayMs = 2_000;
     const changed = cluster.fault("rows", "the leader isn't a candidate any more");
-    stage.setCandidates(stage.everyoneBut(first));
+    fixture.setCandidates(fixture.everyoneBut(first));
     for (let ms = 0; ms < 2_000; ms += 10) {
-      stage.run(10);
-      assert.deepEqual(stage.leaders(address), [first]);
+      fixture.run(10);
+      assert.deepEqual(fixture.leaders(address), [first]);
     }
-    stage.expectServed(50);
+    fixture.expectServed(50);
     changed();
-    faults.powerOffForGood(cluster, stage.leader(address));
-    stage.expectServed(1_300);
+    faults.powerOffForGood(cluster, fixture.leader(address));
+    fixture.expectServed(1_300);
   },
 };
 
 const balanceAlb: Scenario = {
   name: "a leader keeps a new VIP when its bond sends gratuitous ARP with another port's MAC",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
-    const { cluster } = stage;
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector });
+    const { cluster } = fixture;
     const node = cluster.node(0);
     const portMac = "02:00:00:01:00:00";
     node.changeInterfaces((each) => each.addBondPort(portMac), cluster.now);
     const [row] = groupRows(0, [{ node: node.name, score: 0 }]);
     assert.ok(row !== undefined);
     cluster.api.upsert(row, cluster.now);
-    stage.untilLed(3_000);
+    fixture.untilLed(3_000);
     node.receive({ kind: "announcement", address: row.address, mac: portMac }, cluster.now);
-    stage.run(1_000);
+    fixture.run(1_000);
     assert.deepEqual(
-      stage.events.filter(({ kind }) => kind === "lost" || kind === "inUse"),
+      fixture.events.filter(({ kind }) => kind === "lost" || kind === "inUse"),
       [],
     );
   },
@@ -196,21 +196,21 @@ const balanceAlb: Scenario = {
 
 const lateAnnouncement: Scenario = {
   name: "after a failover, the leader keeps the VIP when a rival's gratuitous ARP arrives late",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
-    const { cluster } = stage;
-    const [address = ""] = stage.addresses();
-    const dead = stage.leader(address);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 1, elector });
+    const { cluster } = fixture;
+    const [address = ""] = fixture.addresses();
+    const dead = fixture.leader(address);
     faults.powerOffForGood(cluster, dead);
-    stage.untilLed(3_000);
-    stage.run(300);
-    const leader = stage.leader(address);
-    const rival = cluster.nodes.find(({ id }) => id !== dead && id !== leader);
-    assert.ok(rival !== undefined);
-    cluster.perform({ kind: "announce", from: rival.id, address });
-    stage.run(1_000);
+    fixture.untilLed(3_000);
+    fixture.run(300);
+    const leader = fixture.leader(address);
+    const other = cluster.nodes.find(({ id }) => id !== dead && id !== leader);
+    assert.ok(other !== undefined);
+    cluster.perform({ kind: "announce", from: other.id, address });
+    fixture.run(1_000);
     assert.deepEqual(
-      stage.events.filter((event) => event.kind === "lost" && event.node === leader),
+      fixture.events.filter((event) => event.kind === "lost" && event.node === leader),
       [],
     );
   },
@@ -218,19 +218,19 @@ const lateAnnouncement: Scenario = {
 
 const manyAddresses: Scenario = {
   name: "a node with 70 IP addresses on one interface can hand its VIPs over",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, machine });
-    const { cluster } = stage;
-    const node = cluster.node(stage.aLeader());
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, elector });
+    const { cluster } = fixture;
+    const node = cluster.node(fixture.anyLeader());
     node.changeInterfaces(
       (each) => each.addAddresses(Array.from({ length: 70 }, (_, index) => `203.0.113.${index}`)),
       cluster.now,
     );
-    stage.run(1_000);
-    const candidates = stage.everyone().filter((candidate) => candidate.node !== node.name);
+    fixture.run(1_000);
+    const candidates = fixture.everyone().filter((candidate) => candidate.node !== node.name);
     for (const row of cluster.rows()) cluster.api.upsert({ ...row, candidates }, cluster.now);
-    stage.run(3_000);
-    for (const address of stage.addresses()) assert.notEqual(stage.leader(address), node.id);
+    fixture.run(3_000);
+    for (const address of fixture.addresses()) assert.notEqual(fixture.leader(address), node.id);
   },
 };
 

@@ -2,16 +2,16 @@
 
 import { strict as assert } from "node:assert";
 import { NEW_VIP_MS } from "../../../speaker/election/timing.ts";
-import { groupRows } from "../draw.ts";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
 import { SECOND } from "../interfaces.ts";
-import { type Scenario, Stage } from "./stage.ts";
+import { groupRows } from "../random-values.ts";
+import { type Scenario, Fixture } from "./fixture.ts";
 
 interface SecondNetwork {
   /** The interfaces that the user names. */
   readonly interfaces?: string[];
-  readonly isBare?: boolean;
+  readonly isSilent?: boolean;
   /** The nodes whose second interface has a link. */
   readonly members?: readonly NodeId[];
   /** The nodes that have no address on that interface. */
@@ -20,53 +20,53 @@ interface SecondNetwork {
 
 /** Six VIPs with this prefix, past their first minute, on nodes with a second interface. */
 export function withTwoInterfaces(
-  [seed, machine]: Parameters<Scenario["run"]>,
+  [seed, elector]: Parameters<Scenario["run"]>,
   prefix: string,
-  { interfaces, isBare = false, members = [0, 1, 2], unnumbered = [] }: SecondNetwork = {},
-): Stage {
-  const stage = new Stage({ seed, nodes: 3, groups: 0, machine, isBare });
-  const { cluster } = stage;
-  const candidates = stage.everyone().map((each) => ({ ...each, interfaces }));
-  for (const id of unnumbered) setAddress(stage, id, false);
+  { interfaces, isSilent = false, members = [0, 1, 2], unnumbered = [] }: SecondNetwork = {},
+): Fixture {
+  const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector, isSilent });
+  const { cluster } = fixture;
+  const candidates = fixture.everyone().map((each) => ({ ...each, interfaces }));
+  for (const id of unnumbered) setAddress(fixture, id, false);
   for (const id of members) cluster.node(id).setCarrier(true, cluster.now, SECOND.interface);
   for (let host = 100; host < 106; host++) {
     const address = `${prefix}${host}`;
     cluster.api.upsert({ address, group: address, candidates }, cluster.now);
   }
   const end = cluster.fault("rows", "new VIPs");
-  stage.run(NEW_VIP_MS + 2_000);
+  fixture.run(NEW_VIP_MS + 2_000);
   end();
-  return stage;
+  return fixture;
 }
 
 /** Adds or removes the node's address in the second network. */
-function setAddress({ cluster }: Stage, node: NodeId, hasAddress: boolean): void {
+function setAddress({ cluster }: Fixture, node: NodeId, hasAddress: boolean): void {
   cluster.node(node).changeInterfaces((each) => (each.hasSecondAddress = hasAddress), cluster.now);
 }
 
 /** The node, which leads VIPs now, hands all of them over in this span of time. */
-function expectYields(stage: Stage, node: NodeId, [fromMs, toMs]: [number, number]): void {
-  const led = stage.led(node);
+function expectYields(fixture: Fixture, node: NodeId, [fromMs, toMs]: [number, number]): void {
+  const led = fixture.led(node);
   assert.notDeepEqual(led, []);
-  stage.run(fromMs);
-  assert.deepEqual(stage.led(node), led, `the leader yields before ${fromMs} ms`);
-  stage.run(toMs - fromMs);
-  assert.deepEqual(stage.led(node), [], `the leader still leads after ${toMs} ms`);
+  fixture.run(fromMs);
+  assert.deepEqual(fixture.led(node), led, `the leader yields before ${fromMs} ms`);
+  fixture.run(toMs - fromMs);
+  assert.deepEqual(fixture.led(node), [], `the leader still leads after ${toMs} ms`);
 }
 
 const briefLoss: Scenario = {
   name: "no VIP moves if its leader lacks its address for 12 s, again and again",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix);
-    const [leader, begin] = [stage.aLeader(), stage.cluster.now];
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const [leader, begin] = [fixture.anyLeader(), fixture.cluster.now];
     for (let round = 0; round < 6; round++) {
-      setAddress(stage, leader, false);
-      stage.expectServed(0, 12_000);
-      setAddress(stage, leader, true);
-      stage.run(1_000);
+      setAddress(fixture, leader, false);
+      fixture.expectServed(0, 12_000);
+      setAddress(fixture, leader, true);
+      fixture.run(1_000);
     }
-    stage.run(20_000);
-    stage.expectNoMoves(begin);
+    fixture.run(20_000);
+    fixture.expectNoMoves(begin);
   },
 };
 
@@ -75,9 +75,9 @@ const dualStack = [
   { what: "all IPv6 addresses for a moment", ms: 500, keepsLinkLocal: false },
 ].map(({ what, ms, keepsLinkLocal }): Scenario => ({
   name: `no dual-stack VIP moves if its leader lacks ${what}`,
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
-    const { cluster } = stage;
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector });
+    const { cluster } = fixture;
     const setIpv6 = (node: NodeId, isOn: boolean): void => {
       cluster.node(node).changeInterfaces((each) => {
         each.hasGlobalIpv6 = isOn;
@@ -85,77 +85,77 @@ const dualStack = [
       }, cluster.now);
     };
     for (const { id } of cluster.nodes) setIpv6(id, true);
-    for (const row of groupRows(0, stage.everyone(), true)) cluster.api.upsert(row, cluster.now);
-    stage.run(NEW_VIP_MS + 2_000);
-    const [leader, begin] = [stage.aLeader(), cluster.now];
+    for (const row of groupRows(0, fixture.everyone(), true)) cluster.api.upsert(row, cluster.now);
+    fixture.run(NEW_VIP_MS + 2_000);
+    const [leader, begin] = [fixture.anyLeader(), cluster.now];
     setIpv6(leader, false);
-    stage.run(ms);
+    fixture.run(ms);
     setIpv6(leader, true);
-    stage.expectServed(0, 20_000);
-    stage.expectNoMoves(begin);
+    fixture.expectServed(0, 20_000);
+    fixture.expectNoMoves(begin);
   },
 }));
 
 const oneByOne = [true, false].map((gain): Scenario => ({
   name: `no VIP moves if nodes ${gain ? "get" : "lose"} addresses in the VIPs' subnet 8 s apart`,
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { unnumbered: gain ? [0, 1, 2] : [] });
-    const begin = stage.cluster.now;
-    for (const { id } of stage.cluster.nodes) {
-      setAddress(stage, id, gain);
-      stage.run(8_000);
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { unnumbered: gain ? [0, 1, 2] : [] });
+    const begin = fixture.cluster.now;
+    for (const { id } of fixture.cluster.nodes) {
+      setAddress(fixture, id, gain);
+      fixture.run(8_000);
     }
-    stage.expectServed(0, 20_000);
-    stage.expectNoMoves(begin);
+    fixture.expectServed(0, 20_000);
+    fixture.expectNoMoves(begin);
   },
 }));
 
 const preferredOutside: Scenario = {
   name: "a preferred node outside the subnet gets no VIP if the leader briefly lacks its address",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [2] });
-    const [leader, begin] = [stage.aLeader(), stage.cluster.now];
-    stage.prefer(2);
-    setAddress(stage, leader, false);
-    stage.run(3_000);
-    setAddress(stage, leader, true);
-    stage.run(20_000);
-    stage.expectNoMoves(begin);
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [2] });
+    const [leader, begin] = [fixture.anyLeader(), fixture.cluster.now];
+    fixture.prefer(2);
+    setAddress(fixture, leader, false);
+    fixture.run(3_000);
+    setAddress(fixture, leader, true);
+    fixture.run(20_000);
+    fixture.expectNoMoves(begin);
   },
 };
 
 const silentLeader: Scenario = {
   name: "a leader without the API server isn't overruled while it lacks its address for 3 s",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix);
-    const [leader, begin] = [stage.aLeader(), stage.cluster.now];
-    faults.loseApi(stage.cluster, [leader], 10_000, "away");
-    stage.run(1_000);
-    setAddress(stage, leader, false);
-    stage.run(3_000);
-    setAddress(stage, leader, true);
-    stage.run(20_000);
-    stage.expectNoMoves(begin);
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const [leader, begin] = [fixture.anyLeader(), fixture.cluster.now];
+    faults.loseApi(fixture.cluster, [leader], 10_000, "away");
+    fixture.run(1_000);
+    setAddress(fixture, leader, false);
+    fixture.run(3_000);
+    setAddress(fixture, leader, true);
+    fixture.run(20_000);
+    fixture.expectNoMoves(begin);
   },
 };
 
 const lastingLoss: Scenario = {
   name: "a leader that has lost its address for good hands over after 15 s",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix);
-    const leader = stage.aLeader();
-    stage.cluster.fault("order", "a node leaves the subnet");
-    setAddress(stage, leader, false);
-    expectYields(stage, leader, [14_500, 16_000]);
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const leader = fixture.anyLeader();
+    fixture.cluster.fault("order", "a node leaves the subnet");
+    setAddress(fixture, leader, false);
+    expectYields(fixture, leader, [14_500, 16_000]);
   },
 };
 
 const restlessNode: Scenario = {
   name: "a leader without its address hands over after a minute if other subnets keep changing",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix);
-    const { cluster } = stage;
-    const leader = stage.aLeader();
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = fixture;
+    const leader = fixture.anyLeader();
     cluster.fault("order", "a node leaves the subnet");
     for (let index = 0; index < 10; index++) {
       cluster.at(cluster.now + index * 10_000, (now) => {
@@ -164,65 +164,65 @@ const restlessNode: Scenario = {
       });
     }
     // The wait of the other node ends first, and must not end the leader's.
-    stage.run(25_000);
-    setAddress(stage, leader, false);
-    expectYields(stage, leader, [59_000, 61_500]);
+    fixture.run(25_000);
+    setAddress(fixture, leader, false);
+    expectYields(fixture, leader, [59_000, 61_500]);
   },
 };
 
 const vacancy: Scenario = {
   name: "a failover goes by the present subnets, although they have just changed",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [1, 2] });
-    setAddress(stage, 2, true);
-    stage.run(1_000);
-    faults.powerOffForGood(stage.cluster, 0);
-    stage.expectServed(1_400, 0);
-    assert.deepEqual(stage.led(2).toSorted(), stage.addresses().toSorted());
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [1, 2] });
+    setAddress(fixture, 2, true);
+    fixture.run(1_000);
+    faults.powerOffForGood(fixture.cluster, 0);
+    fixture.expectServed(1_400, 0);
+    assert.deepEqual(fixture.led(2).toSorted(), fixture.addresses().toSorted());
   },
 };
 
 const lostLink: Scenario = {
   name: "a leader that loses its link hands over after 0.9 s, also if subnets have just changed",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [0, 1, 2] });
-    const { cluster } = stage;
-    const leader = stage.aLeader();
-    for (const { id } of cluster.nodes) setAddress(stage, id, true);
-    stage.run(1_000);
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [0, 1, 2] });
+    const { cluster } = fixture;
+    const leader = fixture.anyLeader();
+    for (const { id } of cluster.nodes) setAddress(fixture, id, true);
+    fixture.run(1_000);
     cluster.fault("flap", "the leader's link to the clients");
     cluster.node(leader).setCarrier(false, cluster.now, SECOND.interface);
-    expectYields(stage, leader, [800, 1_200]);
+    expectYields(fixture, leader, [800, 1_200]);
   },
 };
 
 const linkReturns: Scenario = {
   name: "the only node in the subnet takes the VIPs back 3 s after its link returns",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { members: [0] });
-    const { cluster } = stage;
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { members: [0] });
+    const { cluster } = fixture;
     cluster.fault("flap", "the only link to the clients");
     faults.restart(cluster, 0, 5_000, "powerOff");
     cluster.node(0).setCarrier(false, cluster.now, SECOND.interface);
-    stage.run(10_000);
-    assert.deepEqual(stage.led(0), []);
+    fixture.run(10_000);
+    assert.deepEqual(fixture.led(0), []);
     cluster.node(0).setCarrier(true, cluster.now, SECOND.interface);
-    stage.expectServed(3_500);
+    fixture.expectServed(3_500);
   },
 };
 
 const rebootIntoSubnet: Scenario = {
   name: "a node that reboots into the subnet takes the VIPs from those outside within 3 s",
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [0, 1, 2] });
-    const { cluster } = stage;
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { unnumbered: [0, 1, 2] });
+    const { cluster } = fixture;
     cluster.fault("order", "a node joins the subnet");
     faults.powerOffForGood(cluster, 0);
-    setAddress(stage, 0, true);
-    stage.run(10_000);
+    setAddress(fixture, 0, true);
+    fixture.run(10_000);
     faults.comeBack(cluster, 0);
-    stage.run(6_000);
-    assert.deepEqual(stage.led(0).toSorted(), stage.addresses().toSorted());
+    fixture.run(6_000);
+    assert.deepEqual(fixture.led(0).toSorted(), fixture.addresses().toSorted());
   },
 };
 

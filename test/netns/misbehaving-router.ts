@@ -14,12 +14,12 @@ const OPEN = encodeOpen({
   gracefulRestart: undefined,
 });
 /** What an ordinary router sends until the session is established. */
-export const GREETING = Buffer.concat([
+export const OPEN_AND_KEEPALIVE = Buffer.concat([
   encodeMessage(MessageType.open, OPEN),
   encodeMessage(MessageType.keepalive),
 ]);
 
-export class OddRouter {
+export class MisbehavingRouter {
   readonly #server: Server;
   readonly #sockets: Socket[] = [];
 

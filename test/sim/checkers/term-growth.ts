@@ -5,10 +5,10 @@
  */
 
 import { PROVISIONAL_TERM } from "../../../speaker/election/vip/vip-machine.ts";
+import { ClaimDecoder } from "../claim-decoder.ts";
+import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import type { SimEvent } from "../events.ts";
 import type { SimNode } from "../node.ts";
-import { Wiretap } from "../wiretap.ts";
-import type { Checker, FaultKind, World } from "../world.ts";
 
 /** Failures that don't delay messages between nodes. */
 const HARMLESS: readonly FaultKind[] = [
@@ -42,35 +42,35 @@ interface Term {
   readonly madeAt: number;
 }
 
-export class Growth implements Checker {
-  readonly rule = "terms only grow";
+export class TermGrowthChecker implements Checker {
+  readonly invariant = "terms only grow";
   /** Number of new claims that were compared with earlier ones. */
-  applied = 0;
-  readonly #wiretap: Wiretap;
+  checks = 0;
+  readonly #decoder: ClaimDecoder;
   /** The last claim of each leader, by address. */
   readonly #byLeader = new Map<string, Map<string, Term>>();
   /** From the newest list of each start of a node. */
   readonly #version = new Map<string, number>();
 
   constructor(keys: readonly Uint8Array[]) {
-    this.#wiretap = new Wiretap(keys);
+    this.#decoder = new ClaimDecoder(keys);
   }
 
   event(event: SimEvent): void {
     if (event.kind === "lost" && event.reason === "Removed") this.#byLeader.delete(event.address);
   }
 
-  sent(node: SimNode, bytes: Uint8Array, world: World): void {
-    for (const { entry, version } of this.#wiretap.claimsIn(node.name, bytes)) {
+  sent(node: SimNode, bytes: Uint8Array, cluster: ClusterState): void {
+    for (const { entry, version } of this.#decoder.claimsIn(node.name, bytes)) {
       const list = `${node.name} ${node.bootUnixMs}`;
       if (version < (this.#version.get(list) ?? 0)) continue;
       this.#version.set(list, version);
       if (entry.state !== "leader" || entry.term === PROVISIONAL_TERM) continue;
-      this.#claimed(node, entry.address, entry.term, world);
+      this.#claimed(node, entry.address, entry.term, cluster);
     }
   }
 
-  #claimed(node: SimNode, address: string, term: number, world: World): void {
+  #claimed(node: SimNode, address: string, term: number, cluster: ClusterState): void {
     const leaders = this.#byLeader.get(address) ?? new Map<string, Term>();
     this.#byLeader.set(address, leaders);
     const before = leaders.get(node.name);
@@ -81,8 +81,8 @@ export class Growth implements Checker {
       term < before.term &&
       wallOffsetMs >= before.wallOffsetMs
     ) {
-      world.fail(
-        this.rule,
+      cluster.fail(
+        this.invariant,
         `${node.name} claims ${address} with term ${term} after ${before.term}`,
       );
     }
@@ -91,22 +91,26 @@ export class Growth implements Checker {
       leader: node,
       boot: node.bootUnixMs,
       wallOffsetMs,
-      madeAt: world.now,
+      madeAt: cluster.now,
     });
-    const quietSince = world.quietSince(HARMLESS);
-    if (quietSince === undefined || (quietSince > 0 && world.now - quietSince < HEALED_AFTER_MS)) {
+    const faultFreeSince = cluster.faultFreeSince(HARMLESS);
+    if (
+      faultFreeSince === undefined ||
+      (faultFreeSince > 0 && cluster.now - faultFreeSince < HEALED_AFTER_MS)
+    ) {
       return;
     }
-    this.applied += 1;
+    this.checks += 1;
     for (const other of leaders.values()) {
-      if (other.leader === node || world.now - other.madeAt < KNOWN_AFTER_MS) continue;
+      if (other.leader === node || cluster.now - other.madeAt < KNOWN_AFTER_MS) continue;
       // Nobody remembers a claim that was withdrawn.
-      const isRemembered = other.leader.led.has(address) && other.leader.bootUnixMs === other.boot;
+      const isRemembered =
+        other.leader.ledVips.has(address) && other.leader.bootUnixMs === other.boot;
       if (!isRemembered && wallOffsetMs < other.wallOffsetMs - SAME_CLOCK_MS) continue;
       if (term <= other.term) {
-        const ageMs = (world.now - other.madeAt).toFixed(0);
-        world.fail(
-          this.rule,
+        const ageMs = (cluster.now - other.madeAt).toFixed(0);
+        cluster.fail(
+          this.invariant,
           `${node.name} claims ${address} with term ${term}; ` +
             `${other.leader.name} had ${other.term} ${ageMs} ms ago`,
         );

@@ -6,24 +6,27 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { rank } from "../../../lib/placement/rank.ts";
 import { HANDOVER_MS, READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
+import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName } from "../events.ts";
-import type { Checker, World } from "../world.ts";
 
 /** A change of readiness has its effect after this time. A pause or a handover can delay it. */
 const COUNTS_AFTER_MS = READINESS_DELAY_MS + 2 * HANDOVER_MS;
 
-export class Order implements Checker {
-  readonly rule = "the first node in the order leads in the end";
+export class PriorityChecker implements Checker {
+  readonly invariant = "the first node in the order leads in the end";
   /** Number of checked leaders. */
-  applied = 0;
+  checks = 0;
 
-  end(world: World): void {
-    for (const row of world.rows()) {
-      for (const leader of world.leaders(row.address)) {
-        this.applied += 1;
-        const first = world.nodes.find(({ id }) => mustPreempt(world, row, id, leader));
+  end(cluster: ClusterState): void {
+    for (const row of cluster.rows()) {
+      for (const leader of cluster.leaders(row.address)) {
+        this.checks += 1;
+        const first = cluster.nodes.find(({ id }) => mustPreempt(cluster, row, id, leader));
         if (first === undefined) continue;
-        world.fail(this.rule, `${nodeName(leader)} leads ${row.address} instead of ${first.name}`);
+        cluster.fail(
+          this.invariant,
+          `${nodeName(leader)} leads ${row.address} instead of ${first.name}`,
+        );
       }
     }
   }
@@ -33,8 +36,13 @@ export class Order implements Checker {
  * Readiness counts against a leader only if its rules are stale, the other node's rules aren't, and
  * the change isn't recent.
  */
-function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId): boolean {
-  const { api, now } = world;
+function mustPreempt(
+  cluster: ClusterState,
+  row: AddressRow,
+  node: NodeId,
+  leader: NodeId,
+): boolean {
+  const { api, now } = cluster;
   const isRecent = (id: NodeId): boolean => {
     const last = api.readinessChanges(id).at(-1);
     return last !== undefined && now - Math.max(last, api.listedAt(leader)) < COUNTS_AFTER_MS;
@@ -42,12 +50,12 @@ function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId
   const isLeaderReady = api.isReady(leader) || isRecent(leader) || !api.hasStaleRules(leader);
   const isReady = api.isReady(node) && !isRecent(node);
   return (
-    world.nodes[node]?.isSettled === true &&
+    cluster.nodes[node]?.isSettled === true &&
     comesBefore(
       row,
       { id: node, isReady: isReady && (isLeaderReady || !api.hasStaleRules(node)) },
       { id: leader, isReady: isLeaderReady },
-      world.failback === "rank",
+      cluster.failback === "rank",
     )
   );
 }
@@ -57,9 +65,14 @@ function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId
  * does with `failback: rank`, when a change of readiness begins to count, and if a preferred node
  * had no speaker at the last handover.
  */
-export function mayPreempt(world: World, address: string, node: NodeId, leader: NodeId): boolean {
-  const { api, now } = world;
-  const row = world.row(address);
+export function mayPreempt(
+  cluster: ClusterState,
+  address: string,
+  node: NodeId,
+  leader: NodeId,
+): boolean {
+  const { api, now } = cluster;
+  const row = cluster.row(address);
   const hasChanged = (id: NodeId): boolean =>
     // The nodes' clocks can be a little fast.
     api.readinessChanges(id).some((at) => now - at > 0.999 * READINESS_DELAY_MS);
@@ -67,7 +80,7 @@ export function mayPreempt(world: World, address: string, node: NodeId, leader: 
   const isChanging = (id: NodeId): boolean =>
     api.readinessChanges(id).some((at) => now - at < HANDOVER_MS);
   // Most VIPs of a run are in their first minute, so a Node that is Ready again gets them by rank.
-  const byRank = world.failback === "rank" || hasChanged(node);
+  const byRank = cluster.failback === "rank" || hasChanged(node);
   const counts = api.hasStaleRules(leader) && (byRank || hasChanged(leader));
   return (
     row !== undefined &&
@@ -97,14 +110,14 @@ function comesBefore(
     const candidate = candidates.find((each) => each.node === nodeName(id));
     if (candidate === undefined) return undefined;
     const { interfaces, isLastResort, isCordoned, score, sharedIpPenalty = 0 } = candidate;
-    const fitness = [
+    const suitability = [
       interfaces !== undefined,
       -sharedIpPenalty,
       isReady,
       !isLastResort,
       !isCordoned,
     ];
-    return [...fitness.map(Number), score, -ranked.indexOf(candidate.node)];
+    return [...suitability.map(Number), score, -ranked.indexOf(candidate.node)];
   });
   if (keys === undefined || leaderKeys === undefined) return keys !== undefined;
   const differences = keys.map((key, index) => key - (leaderKeys[index] ?? 0));

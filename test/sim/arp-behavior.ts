@@ -3,7 +3,7 @@
 import { hostOfMac, macOf } from "./events.ts";
 import type { HostId } from "./links.ts";
 
-export class Quirks {
+export class ArpBehavior {
   /** The switch answers broadcast requests from its table, and doesn't pass them on (EVPN). */
   suppressesArp = false;
   /** The switch drops ARP replies that name another MAC address than their sender's. */
@@ -15,14 +15,14 @@ export class Quirks {
   /** Hosts whose frames arrive with another MAC address, as behind a Wi-Fi bridge or a bond. */
   readonly rewrittenMacs = new Map<HostId, string>();
   /** Addresses for which another program than Herald answers, by host. */
-  readonly foreign = new Map<HostId, Set<string>>();
+  readonly foreignIps = new Map<HostId, Set<string>>();
   /** Hosts that answer ARP for their addresses, but neither ping nor TCP. */
   readonly dropsPing = new Set<HostId>();
   /** What the switch has learned. Entries never expire. */
   readonly #table = new Map<string, string>();
 
   /** The MAC address that others see when this host names `mac`. Undefined if it's filtered. */
-  transmit(from: HostId, mac: string): string | undefined {
+  visibleMac(from: HostId, mac: string): string | undefined {
     if (mac === macOf(from)) return this.rewrittenMacs.get(from) ?? mac;
     return this.filtersSpoofing ? undefined : mac;
   }
@@ -33,7 +33,7 @@ export class Quirks {
   }
 
   /** The switch's own answer to a request. */
-  suppressed(address: string): string | undefined {
+  replyOfSwitch(address: string): string | undefined {
     return this.suppressesArp ? this.#table.get(address) : undefined;
   }
 
@@ -54,6 +54,6 @@ export class Quirks {
 
   #has(host: HostId, address: string): boolean {
     const isKernels = this.kernelsAnswer.has(host) && !address.includes(":");
-    return isKernels || this.foreign.get(host)?.has(address) === true;
+    return isKernels || this.foreignIps.get(host)?.has(address) === true;
   }
 }

@@ -19,7 +19,7 @@ export interface OwnClaim {
 const CONTENT_AT = 10;
 const UPDATE = Buffer.from('"update"');
 
-export class Wiretap {
+export class ClaimDecoder {
   readonly #envelopes: Envelopes;
   readonly #isEncrypted: boolean;
   #last: Uint8Array | undefined;

@@ -9,7 +9,7 @@ const HTTP_CREATED = 201;
 const HTTP_FORBIDDEN = 403;
 
 /** One verb on one resource, or on one URL. */
-export interface Right {
+export interface Permission {
   /** Name of the ServiceAccount. */
   readonly user: string;
   readonly verb: string;
@@ -23,9 +23,9 @@ export interface Right {
   readonly url?: string;
 }
 
-/** A permission that can be unused, and the reason. `right` has the format of `describeRight`. */
+/** A permission that can be unused, and the reason. `right` has the format of `describePermission`. */
 export interface Exemption {
-  readonly right: string;
+  readonly permission: string;
   readonly why: string;
 }
 
@@ -39,7 +39,7 @@ interface Bound {
 }
 
 /** All permissions of the ServiceAccounts in Deployments and DaemonSets, without duplicates. */
-export function rightsOf(objects: readonly Rendered[]): Right[] {
+export function permissionsOf(objects: readonly Rendered[]): Permission[] {
   const users = new Set(
     objects
       .filter(({ kind }) => kind === "Deployment" || kind === "DaemonSet")
@@ -50,7 +50,7 @@ export function rightsOf(objects: readonly Rendered[]): Right[] {
         ),
       ),
   );
-  const rights = objects
+  const permissions = objects
     .filter(({ kind }) => kind === "RoleBinding" || kind === "ClusterRoleBinding")
     .flatMap((binding) => {
       const { roleRef, subjects = [] } = binding as unknown as Bound;
@@ -68,25 +68,25 @@ export function rightsOf(objects: readonly Rendered[]): Right[] {
         .flatMap(({ name }) => expand(name, role.rules ?? [], namespace));
     });
   // This verb only marks whom the admission policies restrict.
-  return distinct(rights.filter(({ verb }) => verb !== "obey"));
+  return withoutDuplicates(permissions.filter(({ verb }) => verb !== "obey"));
 }
 
 function expand(
   user: string,
   rules: NonNullable<Rendered["rules"]>,
   namespace: string | undefined,
-): Right[] {
+): Permission[] {
   const place = namespace === undefined ? {} : { namespace };
   return rules.flatMap(
     ({ verbs, apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] }) =>
-      verbs.flatMap((verb): Right[] => [
+      verbs.flatMap((verb): Permission[] => [
         ...nonResourceURLs.map((url) => ({ user, verb, url })),
         ...apiGroups.flatMap((group) =>
           resources.flatMap((resource) => {
-            const right = { user, verb, group, resource, ...place };
+            const permission = { user, verb, group, resource, ...place };
             return resourceNames.length === 0
-              ? [right]
-              : resourceNames.map((name) => ({ ...right, name }));
+              ? [permission]
+              : resourceNames.map((name) => ({ ...permission, name }));
           }),
         ),
       ]),
@@ -94,12 +94,16 @@ function expand(
 }
 
 /** The permissions of several renderings together, without duplicates. */
-export function distinct(rights: readonly Right[]): Right[] {
-  return [...new Map(rights.map((right) => [describeRight(right), right])).values()];
+export function withoutDuplicates(permissions: readonly Permission[]): Permission[] {
+  return [
+    ...new Map(
+      permissions.map((permission) => [describePermission(permission), permission]),
+    ).values(),
+  ];
 }
 
 /** A permission as text: "herald-speaker: get secrets in metallb-system named x". */
-export function describeRight({
+export function describePermission({
   user,
   verb,
   group = "",
@@ -107,7 +111,7 @@ export function describeRight({
   namespace,
   name,
   url,
-}: Right): string {
+}: Permission): string {
   const what = url ?? (group === "" ? resource : `${resource}.${group}`);
   const inNamespace = namespace === undefined ? "" : ` in ${namespace}`;
   const named = name === undefined ? "" : ` named ${name}`;
@@ -115,7 +119,7 @@ export function describeRight({
 }
 
 /** The problems, one per line. Empty if permissions and requests match. */
-export interface RightsComparison {
+export interface PermissionComparison {
   /** Requests that were denied, or that only the permissions of others allow. */
   readonly missing: readonly string[];
   /**
@@ -124,7 +128,7 @@ export interface RightsComparison {
    */
   readonly surplus: readonly string[];
   /** Exceptions for permissions that were used, or that don't exist. */
-  readonly idleExemptions: readonly string[];
+  readonly staleExemptions: readonly string[];
 }
 
 /**
@@ -133,46 +137,47 @@ export interface RightsComparison {
  *
  * @param home Herald's namespace
  */
-export function compareRights({
-  rights,
+export function comparePermissions({
+  permissions,
   requests,
   home,
   exemptions = [],
 }: {
-  readonly rights: readonly Right[];
+  readonly permissions: readonly Permission[];
   readonly requests: readonly AuditedRequest[];
   readonly home: string;
   readonly exemptions?: readonly Exemption[];
-}): RightsComparison {
-  const users = new Set(rights.map(({ user }) => user));
+}): PermissionComparison {
+  const users = new Set(permissions.map(({ user }) => user));
   const needs = requests.filter(({ user }) => users.has(user)).flatMap(needsOf);
   const missing = needs.filter(
     (need) =>
       need.code === HTTP_FORBIDDEN ||
-      !(isPublic(need) || rights.some((right) => allows(right, need))),
+      !(isPublic(need) || permissions.some((permission) => allows(permission, need))),
   );
   const met = needs.filter(({ code }) => code !== HTTP_FORBIDDEN);
   const unused = new Set(
-    rights
+    permissions
       .filter(
-        (right) =>
+        (permission) =>
           !met.some(
             (need) =>
-              allows(right, need) && (right.namespace !== undefined || need.namespace !== home),
+              allows(permission, need) &&
+              (permission.namespace !== undefined || need.namespace !== home),
           ),
       )
-      .map(describeRight),
+      .map(describePermission),
   );
-  const exempt = new Set(exemptions.map(({ right }) => right));
+  const exempt = new Set(exemptions.map(({ permission }) => permission));
   return {
     missing: [...new Set(missing.map(describeNeed))].toSorted(),
-    surplus: [...unused].filter((right) => !exempt.has(right)).toSorted(),
-    idleExemptions: [...exempt].filter((right) => !unused.has(right)).toSorted(),
+    surplus: [...unused].filter((permission) => !exempt.has(permission)).toSorted(),
+    staleExemptions: [...exempt].filter((permission) => !unused.has(permission)).toSorted(),
   };
 }
 
 /** The permission that a request needs. */
-interface Need extends Right {
+interface Need extends Permission {
   readonly code: number;
 }
 
@@ -193,21 +198,21 @@ function isPublic({ url, resource }: Need): boolean {
   return url === "/readyz" || resource === "selfsubjectaccessreviews";
 }
 
-function allows(right: Right, need: Need): boolean {
+function allows(permission: Permission, need: Need): boolean {
   if (
-    right.user !== need.user ||
-    right.verb !== need.verb ||
-    right.url !== need.url ||
-    right.resource !== need.resource ||
-    right.group !== need.group
+    permission.user !== need.user ||
+    permission.verb !== need.verb ||
+    permission.url !== need.url ||
+    permission.resource !== need.resource ||
+    permission.group !== need.group
   ) {
     return false;
   }
-  if (right.namespace !== undefined && right.namespace !== need.namespace) return false;
-  return right.name === undefined || right.name === need.name;
+  if (permission.namespace !== undefined && permission.namespace !== need.namespace) return false;
+  return permission.name === undefined || permission.name === need.name;
 }
 
 function describeNeed(need: Need): string {
   const outcome = need.code === HTTP_FORBIDDEN ? "refused" : "by a right that is not the chart's";
-  return `${describeRight(need)}, ${outcome}`;
+  return `${describePermission(need)}, ${outcome}`;
 }

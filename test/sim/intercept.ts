@@ -12,20 +12,20 @@ type Wrap = (
 ) => ElectionOutput[];
 
 /** A machine whose inputs and outputs pass through `wrap`. */
-export function wrapped(machine: Elector, wrap: Wrap): Elector {
+export function intercept(elector: Elector, wrap: Wrap): Elector {
   return {
-    handle: (input, now) => wrap((inner) => machine.handle(inner, now), input),
-    nextTimeout: () => machine.nextTimeout(),
-    proxyMac: (address, index) => machine.proxyMac(address, index),
-    answers: machine.answers,
+    handle: (input, now) => wrap((inner) => elector.handle(inner, now), input),
+    nextTimeout: () => elector.nextTimeout(),
+    proxyMac: (address, index) => elector.proxyMac(address, index),
+    answers: elector.answers,
     get isIsolated() {
-      return machine.isIsolated;
+      return elector.isIsolated;
     },
     get isKernelSilent() {
-      return machine.isKernelSilent;
+      return elector.isKernelSilent;
     },
     get identity() {
-      return machine.identity;
+      return elector.identity;
     },
   };
 }

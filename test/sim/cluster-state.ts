@@ -42,7 +42,7 @@ export type FaultKind =
   | "order"
   | "rows";
 
-export interface World {
+export interface ClusterState {
   readonly now: Instant;
   readonly nodes: readonly SimNode[];
   readonly network: Network;
@@ -57,7 +57,7 @@ export interface World {
   /** The nodes that clients get for the address, from any speaker. */
   answers(address: string): ReadonlySet<NodeId>;
   /** Addresses with more than one leader. */
-  contested(): Iterable<string>;
+  splitBrainVips(): Iterable<string>;
   /** All current rows of the API server. */
   rows(): readonly AddressRow[];
   row(address: string): AddressRow | undefined;
@@ -66,7 +66,7 @@ export interface World {
   /** The node receives nothing at all, not even frames of the gateway. */
   receivesNothing(node: NodeId): boolean;
   /** No packet gets through between the node and any other node, in either direction. */
-  isIsolated(node: NodeId): boolean;
+  isPartitionedAlone(node: NodeId): boolean;
   /** Share of packets that are lost at random. */
   readonly loss: number;
   /** Maximum delay of a packet. */
@@ -74,37 +74,37 @@ export interface World {
   /** The node's process has the current rows. */
   hasCurrentView(node: NodeId): boolean;
   /** Start of the time without failures, except for these kinds. Undefined while there is one. */
-  quietSince(except?: readonly FaultKind[]): Instant | undefined;
+  faultFreeSince(except?: readonly FaultKind[]): Instant | undefined;
   /**
-   * Reports that the rule is broken.
+   * Reports that the invariant is broken.
    *
    * @throws Violation always
    */
-  fail(rule: string, text: string): never;
+  fail(invariant: string, text: string): never;
 }
 
-/** A rule that must be true in every run. */
+/** A invariant that must be true in every run. */
 export interface Checker {
-  readonly rule: string;
+  readonly invariant: string;
   /** After each event. */
-  event?(event: SimEvent, world: World): void;
+  event?(event: SimEvent, cluster: ClusterState): void;
   /** About every TICK_MS, and whenever a failure begins or ends. */
-  tick?(world: World): void;
+  tick?(cluster: ClusterState): void;
   /** Each datagram that a node sends. */
-  sent?(node: SimNode, bytes: Uint8Array, world: World): void;
+  sent?(node: SimNode, bytes: Uint8Array, cluster: ClusterState): void;
   /** The run has ended. */
-  end?(world: World): void;
+  end?(cluster: ClusterState): void;
 }
 
-/** A rule was broken. */
+/** A invariant was broken. */
 export class Violation extends Error {
-  readonly rule: string;
+  readonly invariant: string;
   readonly at: Instant;
 
-  constructor(rule: string, at: Instant, text: string, options?: ErrorOptions) {
+  constructor(invariant: string, at: Instant, text: string, options?: ErrorOptions) {
     super(`at ${at.toFixed(1)} ms: ${text}`, options);
     this.name = "Violation";
-    this.rule = rule;
+    this.invariant = invariant;
     this.at = at;
   }
 }

@@ -7,9 +7,9 @@
  * when one of these ends.
  */
 
+import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName } from "../events.ts";
 import type { SimNode } from "../node.ts";
-import type { Checker, World } from "../world.ts";
 
 /**
  * Without loss. Each node probes the dead members that it observes in every interval, so the sides
@@ -33,58 +33,62 @@ function boundMs(isLossy: boolean, isDirect: boolean): number {
   return isDirect ? OVERLAP_BOUND_MS : RELAYED_OVERLAP_BOUND_MS;
 }
 
-export class Overlap implements Checker {
-  readonly rule = "no two leaders that can learn of each other";
+export class SplitBrainChecker implements Checker {
+  readonly invariant = "no two leaders that can learn of each other";
   /** Longest overlap without lost packets, and with them. */
   longestMs = 0;
   longestLossyMs = 0;
   /** Number of checked pairs. */
-  applied = 0;
+  checks = 0;
   readonly #since = new Map<string, number>();
   /** When the links last lost packets. */
   #lossyAt = Number.NEGATIVE_INFINITY;
 
-  tick(world: World): void {
-    if (world.loss > 0) this.#lossyAt = world.now;
+  tick(cluster: ClusterState): void {
+    if (cluster.loss > 0) this.#lossyAt = cluster.now;
     const present = new Set<string>();
-    for (const address of world.contested()) {
-      const leaders = [...world.leaders(address)].filter(
-        (node) => world.nodes[node]?.answerFor(address) === node,
+    for (const address of cluster.splitBrainVips()) {
+      const leaders = [...cluster.leaders(address)].filter(
+        (node) => cluster.nodes[node]?.answerFor(address) === node,
       );
       for (const [index, left] of leaders.entries()) {
         for (const right of leaders.slice(index + 1)) {
-          this.#checkPair(world, { address, left, right }, present);
+          this.#checkPair(cluster, { address, left, right }, present);
         }
       }
     }
     for (const key of this.#since.keys()) if (!present.has(key)) this.#since.delete(key);
   }
 
-  #checkPair(world: World, { address, left, right }: LeaderPair, present: Set<string>): void {
-    const isDirect = world.areConnected(left, right);
+  #checkPair(
+    cluster: ClusterState,
+    { address, left, right }: LeaderPair,
+    present: Set<string>,
+  ): void {
+    const isDirect = cluster.areConnected(left, right);
     const isRelay = ({ id, state, isSettled }: SimNode): boolean =>
       state === "running" &&
       isSettled &&
-      world.areConnected(id, left) &&
-      world.areConnected(id, right);
-    if (!isDirect && !world.nodes.some(isRelay)) return;
+      cluster.areConnected(id, left) &&
+      cluster.areConnected(id, right);
+    if (!isDirect && !cluster.nodes.some(isRelay)) return;
     const path = isDirect ? "direct" : "relayed";
     const key = `${path} ${address} ${Math.min(left, right)} ${Math.max(left, right)}`;
     present.add(key);
     const since = this.#since.get(key);
     if (since === undefined) {
-      this.#since.set(key, world.now);
-      this.applied += 1;
+      this.#since.set(key, cluster.now);
+      this.checks += 1;
       return;
     }
-    const lasted = world.now - since;
+    const lasted = cluster.now - since;
     const isLossy = this.#lossyAt >= since;
     if (isLossy) this.longestLossyMs = Math.max(this.longestLossyMs, lasted);
     else if (isDirect) this.longestMs = Math.max(this.longestMs, lasted);
-    const bound = boundMs(isLossy, isDirect) + 2 * world.transitMs;
+    const bound = boundMs(isLossy, isDirect) + 2 * cluster.transitMs;
     if (lasted > bound) {
-      world.fail(
-        this.rule,
+      cluster.fail(
+        this.invariant,
         `${nodeName(left)} and ${nodeName(right)} have both answered for ${address} ` +
           `for ${lasted.toFixed(0)} ms, at most ${bound.toFixed(0)}`,
       );

@@ -6,7 +6,7 @@ import type { Cluster } from "./cluster.ts";
 import type { NodeId } from "./events.ts";
 
 /** A whole number in [from, to]. */
-export function between(random: Random, from: number, to: number): number {
+export function randomInt(random: Random, from: number, to: number): number {
   return from + Math.floor(random.next() * (to - from + 1));
 }
 
@@ -37,7 +37,7 @@ export function groupRows(
 }
 
 /** Some of the running nodes. */
-export function someNodes(cluster: Cluster, random: Random, most: number): NodeId[] {
+export function randomNodes(cluster: Cluster, random: Random, most: number): NodeId[] {
   const running = cluster.nodes.filter(({ state }) => state === "running").map(({ id }) => id);
-  return shuffled(random, running).slice(0, between(random, 1, Math.max(1, most)));
+  return shuffled(random, running).slice(0, randomInt(random, 1, Math.max(1, most)));
 }

@@ -9,11 +9,11 @@ import type { LeadReason } from "../../../speaker/election/election-protocol.ts"
 import { type Profile, PROFILES } from "../../../speaker/election/timing.ts";
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import { allCheckers } from "../checkers/all.ts";
-import { SERVED_WITHIN_MS, whyUnreachable } from "../checkers/served.ts";
-import { Cluster, type ClusterOptions, type MachineFactory } from "../cluster.ts";
-import { groupRows } from "../draw.ts";
+import { SERVED_WITHIN_MS, whyUnreachable } from "../checkers/reachability.ts";
+import { Cluster, type ClusterOptions, type ElectorFactory } from "../cluster.ts";
+import { electors } from "../electors.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
-import { machines } from "../machines.ts";
+import { groupRows } from "../random-values.ts";
 import { START_UP_MS } from "../schedule.ts";
 
 /** A starting cluster can wait three seconds for missing nodes. */
@@ -28,22 +28,25 @@ export interface Move {
   readonly reason: LeadReason;
 }
 
-export interface StageOptions extends Partial<
-  Pick<ClusterOptions, "checkers" | "failback" | "offAtStart" | "isBare" | "keys" | "startWithinMs">
+export interface FixtureOptions extends Partial<
+  Pick<
+    ClusterOptions,
+    "checkers" | "failback" | "offAtStart" | "isSilent" | "keys" | "startWithinMs"
+  >
 > {
   readonly seed: number;
   readonly nodes: number;
   /** Groups with one address each. Every node is a candidate for all of them. */
   readonly groups?: number;
   readonly profile?: Profile["name"];
-  readonly machine?: MachineFactory | undefined;
+  readonly elector?: ElectorFactory | undefined;
   /** Changes the network before the cluster starts. */
   readonly prepare?: (cluster: Cluster) => void;
   /** By default, the cluster starts by itself. Scenarios about starting set this to false. */
   readonly startUpMs?: number;
 }
 
-export class Stage {
+export class Fixture {
   readonly cluster: Cluster;
   readonly moves: Move[] = [];
   readonly events: SimEvent[] = [];
@@ -54,17 +57,17 @@ export class Stage {
     nodes,
     groups = 12,
     profile = "default",
-    machine = machines["election"],
+    elector = electors["election"],
     startUpMs = START_UP_MS,
     prepare,
     ...others
-  }: StageOptions) {
-    assert.ok(machine !== undefined);
+  }: FixtureOptions) {
+    assert.ok(elector !== undefined);
     this.cluster = new Cluster({
       seed,
       nodes,
       profile: PROFILES[profile],
-      machine,
+      elector,
       checkers: Object.values(allCheckers(others.keys)),
       ...others,
     });
@@ -108,18 +111,18 @@ export class Stage {
   }
 
   led(node: NodeId): string[] {
-    return [...this.cluster.node(node).led.keys()];
+    return [...this.cluster.node(node).ledVips.keys()];
   }
 
   /** A node with at least one address. */
-  aLeader(): NodeId {
+  anyLeader(): NodeId {
     const [address] = this.addresses();
     assert.ok(address !== undefined);
     return this.leader(address);
   }
 
   /** The current leaders. */
-  map(): ReadonlyMap<string, NodeId> {
+  leaderByVip(): ReadonlyMap<string, NodeId> {
     return new Map(this.addresses().map((address) => [address, this.leader(address)]));
   }
 
@@ -201,7 +204,7 @@ export class Stage {
   }
 
   /** Adds a VIP, and returns its address. */
-  add(index: number, candidates = this.everyone()): string {
+  addVip(index: number, candidates = this.everyone()): string {
     const [row] = groupRows(index, candidates);
     assert.ok(row !== undefined);
     this.cluster.api.upsert(row, this.cluster.now);
@@ -253,5 +256,5 @@ export interface Scenario {
   /** The expected behavior, as a sentence. */
   readonly name: string;
   readonly seeds?: readonly number[];
-  run(seed: number, machine?: MachineFactory): void;
+  run(seed: number, elector?: ElectorFactory): void;
 }

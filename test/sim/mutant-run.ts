@@ -1,19 +1,19 @@
-/** Runs a canary until a rule finds its error. */
+/** Runs a canary until a invariant finds its error. */
 
+import { Violation } from "./cluster-state.ts";
+import type { Mutant } from "./mutants.ts";
 import { runSeed } from "./run.ts";
-import type { Canary } from "./sabotage.ts";
 import { scenarios } from "./scenarios/all.ts";
-import { Violation } from "./world.ts";
 
 /** Number of seeds in which a canary can stay unnoticed. Each seed has only a few nodes. */
 const MOST_SEEDS = 12;
 const NODES = 5;
 
 /**
- * @returns the seed in which its rule was broken, if any, and the rules that other seeds broke
+ * @returns the seed in which its invariant was broken, if any, and the rules that other seeds broke
  *   before
  */
-export function runCanary({ machine, rule, scenario }: Canary): {
+export function runMutant({ elector, invariant, scenario }: Mutant): {
   readonly seed: number | undefined;
   readonly others: readonly string[];
 } {
@@ -21,10 +21,10 @@ export function runCanary({ machine, rule, scenario }: Canary): {
   for (let seed = 1; seed <= MOST_SEEDS; seed++) {
     const violation =
       scenario === undefined
-        ? runSeed({ seed, nodes: NODES, machine, isClear: true }).violation
-        : inScenario(scenario, seed, machine);
-    if (violation?.rule === rule) return { seed, others: [...others] };
-    if (violation !== undefined) others.add(violation.rule);
+        ? runSeed({ seed, nodes: NODES, elector, isClear: true }).violation
+        : inScenario(scenario, seed, elector);
+    if (violation?.invariant === invariant) return { seed, others: [...others] };
+    if (violation !== undefined) others.add(violation.invariant);
   }
   return { seed: undefined, others: [...others] };
 }
@@ -32,12 +32,12 @@ export function runCanary({ machine, rule, scenario }: Canary): {
 function inScenario(
   name: string,
   seed: number,
-  machine: Canary["machine"],
-): { readonly rule: string } | undefined {
+  elector: Mutant["elector"],
+): { readonly invariant: string } | undefined {
   const scenario = scenarios.find((one) => one.name === name);
   if (scenario === undefined) throw new Error(`no scenario "${name}"`);
   try {
-    scenario.run(seed, machine);
+    scenario.run(seed, elector);
     return undefined;
   } catch (error) {
     return error instanceof Violation

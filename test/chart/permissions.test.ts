@@ -3,7 +3,13 @@ import { describe, test } from "vitest";
 import { findProgram } from "../../lab/programs.ts";
 import type { AuditedRequest } from "../kind/audit-trail.ts";
 import { renderedObjects, type Rendered, type Rule } from "./objects.ts";
-import { compareRights, describeRight, distinct, type Right, rightsOf } from "./rights.ts";
+import {
+  comparePermissions,
+  describePermission,
+  withoutDuplicates,
+  type Permission,
+  permissionsOf,
+} from "./permissions.ts";
 
 const HOME = "metallb-system";
 
@@ -76,13 +82,13 @@ function compare(
   requests: readonly AuditedRequest[],
   objects: readonly Rendered[] = OBJECTS,
   more: object = {},
-): ReturnType<typeof compareRights> {
-  return compareRights({ rights: rightsOf(objects), requests, home: HOME, ...more });
+): ReturnType<typeof comparePermissions> {
+  return comparePermissions({ permissions: permissionsOf(objects), requests, home: HOME, ...more });
 }
 
 describe("rights that objects give", () => {
   test("belong to the workloads' ServiceAccounts, each one verb on one resource", () => {
-    assert.deepEqual(rightsOf(OBJECTS).map(describeRight), [
+    assert.deepEqual(permissionsOf(OBJECTS).map(describePermission), [
       "c: list services",
       "c: list nodes",
       "c: watch services",
@@ -98,14 +104,14 @@ describe("rights that objects give", () => {
 
   test("count once, whichever role gives them", () => {
     assert.equal(
-      distinct([...rightsOf(OBJECTS), ...rightsOf(OBJECTS)]).length,
-      rightsOf(OBJECTS).length,
+      withoutDuplicates([...permissionsOf(OBJECTS), ...permissionsOf(OBJECTS)]).length,
+      permissionsOf(OBJECTS).length,
     );
   });
 
   test("need the role that is bound", () => {
     assert.throws(
-      () => rightsOf(OBJECTS.filter(({ kind }) => kind !== "Role")),
+      () => permissionsOf(OBJECTS.filter(({ kind }) => kind !== "Role")),
       /there is no Role c/,
     );
   });
@@ -113,7 +119,7 @@ describe("rights that objects give", () => {
 
 describe("rights against requests", () => {
   test("meet when each right was needed and each need was met", () => {
-    assert.deepEqual(compare(REQUESTS), { missing: [], surplus: [], idleExemptions: [] });
+    assert.deepEqual(compare(REQUESTS), { missing: [], surplus: [], staleExemptions: [] });
   });
 
   test.each(
@@ -164,7 +170,7 @@ describe("rights against requests", () => {
           request === secret ? { ...secret, user: "prometheus" } : request,
         ),
       ),
-      { missing: [], surplus: [`c: get secrets in ${HOME} named key`], idleExemptions: [] },
+      { missing: [], surplus: [`c: get secrets in ${HOME} named key`], staleExemptions: [] },
     );
   });
 
@@ -175,32 +181,32 @@ describe("rights against requests", () => {
     assert.deepEqual(compare(refused), {
       missing: ["c: get /version, refused"],
       surplus: ["c: get /version"],
-      idleExemptions: [],
+      staleExemptions: [],
     });
   });
 
   test("allow an exempt permission to be unused, and report stale exemptions", () => {
-    const exemptions = [{ right: "c: get /version", why: "for this test" }];
+    const exemptions = [{ permission: "c: get /version", why: "for this test" }];
     assert.deepEqual(
       compare(
         REQUESTS.filter(({ url }) => url === undefined),
         OBJECTS,
         { exemptions },
       ),
-      { missing: [], surplus: [], idleExemptions: [] },
+      { missing: [], surplus: [], staleExemptions: [] },
     );
-    assert.deepEqual(compare(REQUESTS, OBJECTS, { exemptions }).idleExemptions, [
+    assert.deepEqual(compare(REQUESTS, OBJECTS, { exemptions }).staleExemptions, [
       "c: get /version",
     ]);
   });
 });
 
 describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
-  const rights = (values: object): Right[] =>
-    rightsOf(renderedObjects({ values: JSON.stringify(values) }));
+  const permissions = (values: object): Permission[] =>
+    permissionsOf(renderedObjects({ values: JSON.stringify(values) }));
 
   test("are those of its two programs, none for every verb, group or resource", () => {
-    const all = rights({});
+    const all = permissions({});
     assert.deepEqual([...new Set(all.map(({ user }) => user))].toSorted(), [
       "herald-controller",
       "herald-speaker",
@@ -214,16 +220,16 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
 
   test("fail the comparison as soon as a verb is added without a need", () => {
     const objects = renderedObjects();
-    const requests = rightsOf(objects).map(({ resource, ...right }): AuditedRequest => {
+    const requests = permissionsOf(objects).map(({ resource, ...permission }): AuditedRequest => {
       const [base, subresource] = (resource ?? "").split("/");
       return {
-        ...right,
+        ...permission,
         ...(resource === undefined ? {} : { resource: base ?? "" }),
         ...(subresource === undefined ? {} : { subresource }),
         code: 200,
       };
     });
-    assert.deepEqual(compare(requests, objects), { missing: [], surplus: [], idleExemptions: [] });
+    assert.deepEqual(compare(requests, objects), { missing: [], surplus: [], staleExemptions: [] });
     const wider = objects.map((object) =>
       object.kind === "Role" && object.metadata.name === "herald-speaker"
         ? {
@@ -240,7 +246,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
     assert.deepEqual(compare(requests, wider), {
       missing: [],
       surplus: [`herald-speaker: delete pods in ${HOME}`],
-      idleExemptions: [],
+      staleExemptions: [],
     });
     const narrower = objects.map((object) =>
       object.kind === "Role" && object.metadata.name === "herald-speaker"
@@ -255,21 +261,21 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
   });
 
   test("let only the speaker list Secrets, and neither program change pods, nodes or roles", () => {
-    const all = rights({ crds: { enabled: false } });
+    const all = permissions({ crds: { enabled: false } });
     assert.deepEqual(
       all
         .filter(
           ({ resource, verb, name }) =>
             resource === "secrets" && verb !== "create" && name === undefined,
         )
-        .map(describeRight),
+        .map(describePermission),
       ["list", "watch"].map((verb) => `herald-speaker: ${verb} secrets in ${HOME}`),
     );
     const ofSecrets = (passwordSecrets: readonly string[]): string[] =>
-      rights({ speaker: { passwordSecrets } })
+      permissions({ speaker: { passwordSecrets } })
         .filter(({ user, resource }) => user === "herald-speaker" && resource === "secrets")
         .filter(({ name }) => name !== "herald-memberlist")
-        .map(describeRight);
+        .map(describePermission);
     assert.deepEqual(
       ofSecrets(["router"]),
       ["list", "watch"].map((verb) => `herald-speaker: ${verb} secrets in ${HOME} named router`),
@@ -281,6 +287,6 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
         !["get", "list", "watch"].includes(verb) && sensitive.test(resource),
     );
     // An admission policy limits this one.
-    assert.deepEqual(changing.map(describeRight), ["herald-controller: patch pods/status"]);
+    assert.deepEqual(changing.map(describePermission), ["herald-controller: patch pods/status"]);
   });
 });

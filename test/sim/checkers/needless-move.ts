@@ -4,9 +4,9 @@
  * Only a node that comes earlier in the order may take a VIP then.
  */
 
+import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
-import type { Checker, FaultKind, World } from "../world.ts";
-import { mayPreempt } from "./order.ts";
+import { mayPreempt } from "./priority.ts";
 
 /** Longest pause of a machine that moves nothing, with the default profile. */
 export const SHORT_MACHINE_PAUSE_MS = 900;
@@ -24,33 +24,34 @@ const HARMLESS: readonly FaultKind[] = [
 /** Time for the cluster to become stable after other failures. */
 const REST_MS = 5000;
 
-export class Sticky implements Checker {
-  readonly rule = "only a dead node loses its addresses";
+export class NeedlessMoveChecker implements Checker {
+  readonly invariant = "only a dead node loses its addresses";
   /** Number of harmless failures without another one at the same time. */
-  applied = 0;
+  checks = 0;
   readonly #leader = new Map<string, NodeId>();
   #excusedAt = Number.NEGATIVE_INFINITY;
 
-  tick(world: World): void {
-    if (!this.#mustHold(world)) this.#excusedAt = world.now;
+  tick(cluster: ClusterState): void {
+    if (!this.#preconditionsAreMet(cluster)) this.#excusedAt = cluster.now;
   }
 
-  event(event: SimEvent, world: World): void {
-    if (event.kind === "fault" && event.text.endsWith("over") && this.#holds(world)) {
-      this.applied += 1;
+  event(event: SimEvent, cluster: ClusterState): void {
+    if (event.kind === "fault" && event.text.endsWith("over") && this.#applies(cluster)) {
+      this.checks += 1;
     }
-    if (event.kind === "lost") this.#lost(event, world);
+    if (event.kind === "lost") this.#lost(event, cluster);
     if (event.kind !== "leads" || !event.taken) return;
     // What a node takes in a blackout counts only if the leader yields to it.
     const isIsolated =
-      world.receivesNothing(event.node) || world.nodes[event.node]?.machine?.isIsolated === true;
-    if (isIsolated && world.leaders(event.address).size > 1) return;
+      cluster.receivesNothing(event.node) ||
+      cluster.nodes[event.node]?.elector?.isIsolated === true;
+    if (isIsolated && cluster.leaders(event.address).size > 1) return;
     const before = this.#leader.get(event.address);
     this.#leader.set(event.address, event.node);
-    if (before === undefined || before === event.node || !this.#holds(world)) return;
-    if (mayPreempt(world, event.address, event.node, before)) return;
-    world.fail(
-      this.rule,
+    if (before === undefined || before === event.node || !this.#applies(cluster)) return;
+    if (mayPreempt(cluster, event.address, event.node, before)) return;
+    cluster.fail(
+      this.invariant,
       `${nodeName(event.node)} takes ${event.address} from ${nodeName(before)} (${event.reason})`,
     );
   }
@@ -59,13 +60,16 @@ export class Sticky implements Checker {
    * If there are two leaders, one gives way to the other, whichever came last. The other one can be
    * a node without a speaker.
    */
-  #lost({ address, node, reason }: Extract<SimEvent, { kind: "lost" }>, world: World): void {
-    const [other, third] = world.leaders(address);
-    const isRemoved = world.row(address) === undefined;
+  #lost(
+    { address, node, reason }: Extract<SimEvent, { kind: "lost" }>,
+    cluster: ClusterState,
+  ): void {
+    const [other, third] = cluster.leaders(address);
+    const isRemoved = cluster.row(address) === undefined;
     if (!isRemoved && this.#leader.get(address) !== node) return;
-    const isPreempted = other !== undefined && mayPreempt(world, address, other, node);
-    if (!isRemoved && reason !== "HandedOver" && !isPreempted && this.#holds(world)) {
-      world.fail(this.rule, `${nodeName(node)} loses ${address} (${reason})`);
+    const isPreempted = other !== undefined && mayPreempt(cluster, address, other, node);
+    if (!isRemoved && reason !== "HandedOver" && !isPreempted && this.#applies(cluster)) {
+      cluster.fail(this.invariant, `${nodeName(node)} loses ${address} (${reason})`);
     }
     // After a blackout, several nodes can have a provisional claim. Any of them may win.
     if (third !== undefined) this.#leader.delete(address);
@@ -73,29 +77,29 @@ export class Sticky implements Checker {
     else if (isRemoved || reason === "BetterClaim") this.#leader.delete(address);
   }
 
-  #holds(world: World): boolean {
-    const quietSince = world.quietSince(HARMLESS);
+  #applies(cluster: ClusterState): boolean {
+    const faultFreeSince = cluster.faultFreeSince(HARMLESS);
     return (
-      quietSince !== undefined &&
-      this.#mustHold(world) &&
-      world.now - Math.max(quietSince, this.#excusedAt) >= REST_MS
+      faultFreeSince !== undefined &&
+      this.#preconditionsAreMet(cluster) &&
+      cluster.now - Math.max(faultFreeSince, this.#excusedAt) >= REST_MS
     );
   }
 
-  #mustHold(world: World): boolean {
-    const isLong = world.nodes.some(
+  #preconditionsAreMet(cluster: ClusterState): boolean {
+    const isLong = cluster.nodes.some(
       ({ state, since }) =>
-        (state === "frozen" && world.now - since > SHORT_MACHINE_PAUSE_MS + 1) ||
-        (state !== "running" && world.now - since > LONGEST_ABSENCE_MS),
+        (state === "frozen" && cluster.now - since > SHORT_MACHINE_PAUSE_MS + 1) ||
+        (state !== "running" && cluster.now - since > LONGEST_ABSENCE_MS),
     );
     // When the last speaker with this knowledge has ended, no speaker knows the leaders any more.
-    const isRemembered = world.nodes.some(
+    const isRemembered = cluster.nodes.some(
       ({ state, isSettled }) => isSettled && state === "running",
     );
     return (
       !isLong &&
       isRemembered &&
-      world.nodes.every((node) => !node.isSettled || world.hasCurrentView(node.id))
+      cluster.nodes.every((node) => !node.isSettled || cluster.hasCurrentView(node.id))
     );
   }
 }

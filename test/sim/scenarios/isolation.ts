@@ -7,55 +7,55 @@ import { type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
 import { requestOf } from "../frames.ts";
 import { SECOND } from "../interfaces.ts";
-import { type Scenario, Stage } from "./stage.ts";
+import { type Scenario, Fixture } from "./fixture.ts";
 import { withTwoInterfaces } from "./subnets.ts";
 
 /** One probe interval, the hold time, and three ARP probes. MetalLB needs about 6 s. */
 const LAST_NODE_MS = 4_600;
 
-function allNodes({ cluster }: Stage): NodeId[] {
+function allNodes({ cluster }: Fixture): NodeId[] {
   return cluster.nodes.map(({ id }) => id);
 }
 
 /** A client asks for an unrelated address, which is a frame for every node. */
-function askEvery({ cluster }: Stage, gapMs: number, forMs: number): void {
+function askEvery({ cluster }: Fixture, gapMs: number, forMs: number): void {
   for (let at = gapMs; at < forMs; at += gapMs) {
     cluster.at(cluster.now + at, () => cluster.resolve("203.0.113.1"));
   }
 }
 
 /** Each node receives a frame, even in a blackout. */
-function receiveFrame({ cluster }: Stage): void {
+function receiveFrame({ cluster }: Fixture): void {
   const [from, address] = [cluster.client, "203.0.113.1"];
   const request = { kind: "probe", from, address, bytes: requestOf(from, address) } as const;
   for (const node of cluster.nodes) node.receive(request, cluster.now);
 }
 
 /** A cluster whose VIPs aren't on their first nodes, so that a new election would move them. */
-function afterFailover(...[seed, machine]: Parameters<Scenario["run"]>): Stage {
-  const stage = new Stage({ seed, nodes: 3, machine });
-  faults.restart(stage.cluster, 0, 3_000, "powerOff");
-  stage.run(40_000);
-  return stage;
+function afterFailover(...[seed, elector]: Parameters<Scenario["run"]>): Fixture {
+  const fixture = new Fixture({ seed, nodes: 3, elector });
+  faults.restart(fixture.cluster, 0, 3_000, "powerOff");
+  fixture.run(40_000);
+  return fixture;
 }
 
 const lastNode = [2, 3].map((nodes): Scenario => ({
   name: `the last of ${nodes} nodes takes over in a network without a gateway or other frames`,
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes, isBare: true, machine });
-    for (const id of allNodes(stage).slice(1)) faults.powerOffForGood(stage.cluster, id);
-    stage.expectServed(LAST_NODE_MS);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes, isSilent: true, elector });
+    for (const id of allNodes(fixture).slice(1)) faults.powerOffForGood(fixture.cluster, id);
+    fixture.expectServed(LAST_NODE_MS);
   },
 }));
 
 const rareFrames: Scenario = {
   name: "rare frames don't keep the last node from taking over",
-  run(seed, machine) {
+  run(seed, elector) {
     for (const gapMs of [600, 900, 2_000, 3_900]) {
-      const stage = new Stage({ seed, nodes: 2, isBare: true, machine });
-      faults.powerOffForGood(stage.cluster, 1);
-      askEvery(stage, gapMs, 10_000);
-      stage.expectServed(LAST_NODE_MS + 1_000);
+      const fixture = new Fixture({ seed, nodes: 2, isSilent: true, elector });
+      faults.powerOffForGood(fixture.cluster, 1);
+      askEvery(fixture, gapMs, 10_000);
+      fixture.expectServed(LAST_NODE_MS + 1_000);
     }
   },
 };
@@ -63,15 +63,15 @@ const rareFrames: Scenario = {
 const staysQuiet: Scenario = {
   name: "rare frames don't make the last node announce its VIPs again and again",
   seeds: [1],
-  run(seed, machine) {
+  run(seed, elector) {
     for (const gapMs of [600, 1_000, 2_000]) {
-      const stage = new Stage({ seed, nodes: 2, groups: 1, isBare: true, machine });
-      const { cluster } = stage;
+      const fixture = new Fixture({ seed, nodes: 2, groups: 1, isSilent: true, elector });
+      const { cluster } = fixture;
       faults.powerOffForGood(cluster, 1);
-      askEvery(stage, gapMs, 60_000);
-      stage.run(40_000);
-      const learn = mock.method(cluster.network.quirks, "learn");
-      stage.run(20_000);
+      askEvery(fixture, gapMs, 60_000);
+      fixture.run(40_000);
+      const learn = mock.method(cluster.network.arp, "learn");
+      fixture.run(20_000);
       assert.ok(learn.mock.callCount() <= 1, `${learn.mock.callCount()} gratuitous ARPs`);
     }
   },
@@ -79,15 +79,15 @@ const staysQuiet: Scenario = {
 
 const onlyArpReturns: Scenario = {
   name: "a split brain ends if only ARP passes, in a silent network",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2, groups: 2, isBare: true, machine });
-    const { cluster } = stage;
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, groups: 2, isSilent: true, elector });
+    const { cluster } = fixture;
     cluster.fault("partition", "a firewall drops all IP between the nodes");
     cluster.perform({ kind: "close", protocols: ["udp", "tcp"] });
     for (const { id } of cluster.nodes) cluster.network.ipLost.add(id);
     faults.blackout(cluster, 10_000);
-    stage.run(25_000);
-    for (const address of stage.addresses()) assert.equal(cluster.leaders(address).size, 1);
+    fixture.run(25_000);
+    for (const address of fixture.addresses()) assert.equal(cluster.leaders(address).size, 1);
   },
 };
 
@@ -99,70 +99,70 @@ const SWITCHES = [
 
 const switchReboots = SWITCHES.map(({ how, carrier, blockedMs }): Scenario => ({
   name: `no VIP moves at the reboot of a switch ${how}`,
-  run(seed, machine) {
-    const stage = afterFailover(seed, machine);
-    const { cluster } = stage;
-    const before = stage.map();
+  run(seed, elector) {
+    const fixture = afterFailover(seed, elector);
+    const { cluster } = fixture;
+    const before = fixture.leaderByVip();
     const cache = (): unknown[] =>
-      stage.addresses().map((address) => cluster.network.cachedMac(cluster.gateway, address));
+      fixture.addresses().map((address) => cluster.network.cachedMac(cluster.gateway, address));
     const cached = cache();
-    const plugs = allNodes(stage).map((id) => faults.unplug(cluster, id, { carrier }));
-    stage.run(20_000);
+    const plugs = allNodes(fixture).map((id) => faults.unplug(cluster, id, { carrier }));
+    fixture.run(20_000);
     for (const node of cluster.nodes) node.setCarrier(true, cluster.now);
-    stage.run(blockedMs);
+    fixture.run(blockedMs);
     for (const [index, plug] of plugs.entries()) cluster.at(cluster.now + 200 * index, plug);
     for (let ms = 0; ms < 3_000; ms++) {
-      stage.run(1);
+      fixture.run(1);
       assert.deepEqual(cache(), cached, `the router's cache ${ms} ms after the first port is up`);
     }
-    assert.deepEqual(stage.map(), before);
+    assert.deepEqual(fixture.leaderByVip(), before);
   },
 }));
 
 const hearsNeighbors: Scenario = {
   name: "no VIP moves at the reboot of a switch if each node still hears its neighbors",
-  run(seed, machine) {
-    const stage = afterFailover(seed, machine);
-    const { cluster } = stage;
-    const before = stage.map();
+  run(seed, elector) {
+    const fixture = afterFailover(seed, elector);
+    const { cluster } = fixture;
+    const before = fixture.leaderByVip();
     cluster.fault("partition", "each node is alone with its neighbors");
     faults.blackout(cluster, 10_000);
     for (let ms = 0; ms < 13_000; ms += 250) {
       // From other virtual machines on each hypervisor.
-      receiveFrame(stage);
-      stage.run(250);
+      receiveFrame(fixture);
+      fixture.run(250);
     }
-    assert.deepEqual(stage.map(), before);
+    assert.deepEqual(fixture.leaderByVip(), before);
   },
 };
 
 const strayFrame: Scenario = {
   name: "no VIP moves at the reboot of a switch that sends a frame before its ports forward",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2, machine });
-    const before = stage.map();
-    stage.cluster.fault("partition", "the switch reboots");
-    faults.blackout(stage.cluster, 20_000);
-    stage.run(18_000);
-    receiveFrame(stage);
-    stage.run(7_000);
-    assert.deepEqual(stage.map(), before);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    const before = fixture.leaderByVip();
+    fixture.cluster.fault("partition", "the switch reboots");
+    faults.blackout(fixture.cluster, 20_000);
+    fixture.run(18_000);
+    receiveFrame(fixture);
+    fixture.run(7_000);
+    assert.deepEqual(fixture.leaderByVip(), before);
   },
 };
 
 const hiccupDuringFailover: Scenario = {
   name: "a failover reaches the router although the switch drops its links just then",
   seeds: [1],
-  run(seed, machine) {
+  run(seed, elector) {
     for (let ms = 800; ms <= 1_200; ms += 100) {
-      const stage = new Stage({ seed, nodes: 3, groups: 4, machine });
-      const { cluster } = stage;
-      faults.powerOffForGood(cluster, stage.aLeader());
-      stage.run(ms);
-      for (const id of allNodes(stage)) {
+      const fixture = new Fixture({ seed, nodes: 3, groups: 4, elector });
+      const { cluster } = fixture;
+      faults.powerOffForGood(cluster, fixture.anyLeader());
+      fixture.run(ms);
+      for (const id of allNodes(fixture)) {
         cluster.at(cluster.now + 2_000, faults.unplug(cluster, id, { carrier: true }));
       }
-      stage.expectServed(3_700, 0);
+      fixture.expectServed(3_700, 0);
     }
   },
 };
@@ -171,18 +171,18 @@ const clientsSwitch: Scenario = {
   name: "after a reboot of the clients' switch, the first port that returns doesn't get all VIPs",
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix);
-    const { cluster } = stage;
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = fixture;
     cluster.fault("partition", "the clients' switch reboots, and the speakers use another one");
     for (const node of cluster.nodes) node.setCarrier(false, cluster.now, SECOND.interface);
-    stage.run(10_000);
+    fixture.run(10_000);
     const begin = cluster.now;
     for (const node of cluster.nodes) {
       node.setCarrier(true, cluster.now, SECOND.interface);
-      stage.run(1_000);
+      fixture.run(1_000);
     }
-    stage.expectServed(0);
-    stage.expectNoMoves(begin);
+    fixture.expectServed(0);
+    fixture.expectNoMoves(begin);
   },
 };
 
@@ -190,16 +190,18 @@ const idleInterface: Scenario = {
   name: "no VIP moves at the reboot of a switch if the nodes have an idle second interface",
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, "10.0.9.", { interfaces: ["eth2"] });
-    const before = stage.map();
-    const plugs = allNodes(stage).map((id) => faults.unplug(stage.cluster, id, { carrier: true }));
-    stage.run(10_000);
+    const fixture = withTwoInterfaces(run, "10.0.9.", { interfaces: ["eth2"] });
+    const before = fixture.leaderByVip();
+    const plugs = allNodes(fixture).map((id) =>
+      faults.unplug(fixture.cluster, id, { carrier: true }),
+    );
+    fixture.run(10_000);
     for (const plug of plugs) {
       plug();
-      stage.run(200);
+      fixture.run(200);
     }
-    stage.run(3_000);
-    assert.deepEqual(stage.map(), before);
+    fixture.run(3_000);
+    assert.deepEqual(fixture.leaderByVip(), before);
   },
 };
 
@@ -207,20 +209,20 @@ const bothPorts = [2, 10].map((seconds): Scenario => ({
   name: `no VIP moves if a switch that has both ports of each node is gone for ${seconds} s`,
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix);
-    const { cluster } = stage;
-    const before = stage.map();
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = fixture;
+    const before = fixture.leaderByVip();
     cluster.fault("partition", "the switch reboots");
-    const plugs = allNodes(stage).map((id) => faults.unplug(cluster, id, { carrier: true }));
+    const plugs = allNodes(fixture).map((id) => faults.unplug(cluster, id, { carrier: true }));
     for (const node of cluster.nodes) node.setCarrier(false, cluster.now, SECOND.interface);
-    stage.run(seconds * 1000);
+    fixture.run(seconds * 1000);
     for (const plug of plugs) plug();
     for (const node of cluster.nodes) {
       node.setCarrier(true, cluster.now, SECOND.interface);
-      stage.run(300);
+      fixture.run(300);
     }
-    stage.run(6_000);
-    assert.deepEqual(stage.map(), before);
+    fixture.run(6_000);
+    assert.deepEqual(fixture.leaderByVip(), before);
   },
 }));
 
@@ -228,14 +230,14 @@ const movedCable: Scenario = {
   name: "a node that receives nothing uses a new link, although it has lost another",
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { isBare: true, members: [0, 1] });
-    const { cluster } = stage;
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { isSilent: true, members: [0, 1] });
+    const { cluster } = fixture;
     cluster.fault("partition", "the last node's cable is moved to the clients' network");
     for (const id of [0, 1]) faults.powerOffForGood(cluster, id);
     cluster.node(2).setCarrier(false, cluster.now);
-    stage.run(10_000);
+    fixture.run(10_000);
     cluster.node(2).setCarrier(true, cluster.now, SECOND.interface);
-    stage.expectServed(LAST_NODE_MS);
+    fixture.expectServed(LAST_NODE_MS);
   },
 };
 
@@ -243,12 +245,12 @@ const unrelatedAddress: Scenario = {
   name: "a successor in the VIPs' subnet gets them, also if it has just joined another one",
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, SECOND.prefix, { members: [0, 1] });
-    const { cluster } = stage;
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { members: [0, 1] });
+    const { cluster } = fixture;
     cluster.node(1).changeInterfaces((each) => each.addAddresses(["172.31.0.9"]), cluster.now);
-    stage.run(100);
+    fixture.run(100);
     faults.restart(cluster, 0, 60_000, "stop");
-    stage.expectServed(100);
+    fixture.expectServed(100);
   },
 };
 
@@ -256,32 +258,32 @@ const newSubnetDuringFlap: Scenario = {
   name: "no VIP moves if a node joins another subnet while its link flaps",
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, "10.0.9.", { interfaces: ["eth2"], members: [] });
-    const { cluster } = stage;
-    const [node, begin] = [cluster.node(stage.aLeader()), cluster.now];
+    const fixture = withTwoInterfaces(run, "10.0.9.", { interfaces: ["eth2"], members: [] });
+    const { cluster } = fixture;
+    const [node, begin] = [cluster.node(fixture.anyLeader()), cluster.now];
     cluster.at(cluster.now + 500, faults.unplug(cluster, node.id, { carrier: true }));
-    stage.run(100);
+    fixture.run(100);
     node.setCarrier(true, cluster.now, SECOND.interface);
-    stage.expectServed(500);
-    stage.expectNoMoves(begin);
+    fixture.expectServed(500);
+    fixture.expectNoMoves(begin);
   },
 };
 
 const cableReturns: Scenario = {
   name: "a node whose cable is plugged in again doesn't answer for the VIPs of the others",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, machine });
-    const others = stage.addresses().filter((address) => stage.leader(address) !== 0);
-    const plugIn = faults.unplug(stage.cluster, 0, { carrier: true });
-    stage.run(10_000);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, elector });
+    const others = fixture.addresses().filter((address) => fixture.leader(address) !== 0);
+    const plugIn = faults.unplug(fixture.cluster, 0, { carrier: true });
+    fixture.run(10_000);
     // A switch port has a link for some time before it forwards frames.
-    stage.cluster.node(0).setCarrier(true, stage.cluster.now);
-    stage.run(2_000);
-    for (const address of others) assert.ok(!stage.led(0).includes(address));
+    fixture.cluster.node(0).setCarrier(true, fixture.cluster.now);
+    fixture.run(2_000);
+    for (const address of others) assert.ok(!fixture.led(0).includes(address));
     plugIn();
     for (let ms = 0; ms < 1_000; ms++) {
-      stage.run(1);
-      for (const address of others) assert.notEqual(stage.leader(address), 0);
+      fixture.run(1);
+      for (const address of others) assert.notEqual(fixture.leader(address), 0);
     }
   },
 };
@@ -289,132 +291,132 @@ const cableReturns: Scenario = {
 const returnsDuringTakeover: Scenario = {
   name: "no VIP moves if a switch returns just as the nodes take over",
   seeds: [1],
-  run(seed, machine) {
+  run(seed, elector) {
     for (let ms = 4_000; ms < 4_450; ms += 30) {
-      const stage = new Stage({ seed, nodes: 2, groups: 4, machine });
-      const before = stage.map();
-      faults.blackout(stage.cluster, ms);
-      stage.run(ms + 2_000);
-      assert.deepEqual(stage.map(), before, `after ${ms} ms`);
+      const fixture = new Fixture({ seed, nodes: 2, groups: 4, elector });
+      const before = fixture.leaderByVip();
+      faults.blackout(fixture.cluster, ms);
+      fixture.run(ms + 2_000);
+      assert.deepEqual(fixture.leaderByVip(), before, `after ${ms} ms`);
     }
   },
 };
 
 const diesDuringReboot = [2, 3].map((nodes): Scenario => ({
   name: `the last of ${nodes} nodes announces what it took while the switch rebooted`,
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes, machine });
-    faults.blackout(stage.cluster, 40_000);
-    for (const id of allNodes(stage).slice(1)) faults.powerOffForGood(stage.cluster, id);
-    stage.run(40_000);
-    stage.expectServed(1_700);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes, elector });
+    faults.blackout(fixture.cluster, 40_000);
+    for (const id of allNodes(fixture).slice(1)) faults.powerOffForGood(fixture.cluster, id);
+    fixture.run(40_000);
+    fixture.expectServed(1_700);
   },
 }));
 
 const confirmed: Scenario = {
   name: "a node that took VIPs while the switch rebooted keeps them when their old leader returns",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2, machine });
-    faults.blackout(stage.cluster, 10_000);
-    faults.pauseMachine(stage.cluster, 0, 15_000);
-    stage.run(20_000);
-    assert.deepEqual(stage.led(0), []);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    faults.blackout(fixture.cluster, 10_000);
+    faults.pauseMachine(fixture.cluster, 0, 15_000);
+    fixture.run(20_000);
+    assert.deepEqual(fixture.led(0), []);
   },
 };
 
-const standIn: Scenario = {
+const announcesAfterProvisionalClaims: Scenario = {
   name: "a leader that gets its VIPs back from provisional claims tells the router",
-  run(seed, machine) {
+  run(seed, elector) {
     for (const ms of [1_500, 2_000, 3_000]) {
-      const stage = new Stage({ seed, nodes: 3, machine });
-      const { cluster } = stage;
+      const fixture = new Fixture({ seed, nodes: 3, elector });
+      const { cluster } = fixture;
       faults.powerOffForGood(cluster, 2);
-      stage.run(5_000);
+      fixture.run(5_000);
       cluster.at(cluster.now + ms, faults.unplug(cluster, 0, { carrier: true }));
-      stage.run(ms + 3_000);
-      for (const [address, leader] of stage.map()) {
+      fixture.run(ms + 3_000);
+      for (const [address, leader] of fixture.leaderByVip()) {
         const mac = cluster.network.cachedMac(cluster.gateway, address) ?? "";
-        assert.equal(cluster.network.quirks.hostOf(mac), leader, `${address} after ${ms} ms`);
+        assert.equal(cluster.network.arp.hostOf(mac), leader, `${address} after ${ms} ms`);
       }
     }
   },
 };
 
-const deafNode: Scenario = {
+const isolatedNode: Scenario = {
   name: "a deaf node that takes all VIPs misleads clients only for a moment",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 6, machine });
-    faults.busy(stage.cluster, [0], { stallMs: 300 });
-    faults.dropInbound(stage.cluster, 0);
-    stage.run(1_500);
-    const outageMs = stage.outageMs(15_000);
-    assert.equal(stage.led(0).length, 6);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 6, elector });
+    faults.overload(fixture.cluster, [0], { stallMs: 300 });
+    faults.dropInbound(fixture.cluster, 0);
+    fixture.run(1_500);
+    const outageMs = fixture.outageMs(15_000);
+    assert.equal(fixture.led(0).length, 6);
     assert.ok(outageMs <= 20, `clients were misled for ${outageMs} ms`);
   },
 };
 
-const deafInLargeCluster: Scenario = {
+const isolatedInLargeCluster: Scenario = {
   name: "a deaf node hands no VIP to the nodes that it still takes for alive",
   seeds: [1],
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 18, groups: 18, failback: "rank", machine });
-    faults.dropInbound(stage.cluster, 0);
-    stage.run(1_500);
-    const outageMs = stage.outageMs(10_000);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 18, groups: 18, failback: "rank", elector });
+    faults.dropInbound(fixture.cluster, 0);
+    fixture.run(1_500);
+    const outageMs = fixture.outageMs(10_000);
     assert.ok(outageMs <= 20, `clients were misled for ${outageMs} ms`);
   },
 };
 
-const overrulesLater: Scenario = {
+const preemptsLater: Scenario = {
   name: "a leader that can't yield is overruled after a blackout, and not as it begins",
   seeds: [1],
-  run(seed, machine) {
+  run(seed, elector) {
     for (const ms of [2_000, 10_000]) {
-      const stage = new Stage({ seed, nodes: 3, machine });
-      const { cluster } = stage;
+      const fixture = new Fixture({ seed, nodes: 3, elector });
+      const { cluster } = fixture;
       faults.loseApi(cluster, [0], 60_000, "away");
-      stage.setNotReady(0);
-      stage.run(READINESS_DELAY_MS + 500 - ms);
+      fixture.setNotReady(0);
+      fixture.run(READINESS_DELAY_MS + 500 - ms);
       faults.blackout(cluster, ms);
-      stage.run(1_990);
-      for (const address of stage.addresses()) assert.equal(cluster.leaders(address).size, 1);
-      stage.run(ms + 1_000);
-      assert.deepEqual(stage.led(0), []);
+      fixture.run(1_990);
+      for (const address of fixture.addresses()) assert.equal(cluster.leaders(address).size, 1);
+      fixture.run(ms + 1_000);
+      assert.deepEqual(fixture.led(0), []);
     }
   },
 };
 
 const flapDuringTakeover: Scenario = {
   name: "a node whose link flaps as it takes a VIP announces it afterwards",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
-    const { cluster } = stage;
-    const other = cluster.node(1 - stage.aLeader());
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, groups: 1, elector });
+    const { cluster } = fixture;
+    const other = cluster.node(1 - fixture.anyLeader());
     cluster.fault("rows", "the VIP moves");
     other.setCarrier(false, cluster.now);
-    stage.setCandidates(stage.everyoneBut(1 - other.id));
-    stage.run(500);
+    fixture.setCandidates(fixture.everyoneBut(1 - other.id));
+    fixture.run(500);
     other.setCarrier(true, cluster.now);
-    stage.expectServed(100);
+    fixture.expectServed(100);
   },
 };
 
 const downWhateverCameBefore: Scenario = {
   name: "a node is down when its kernel is silent, also if its speaker was dead long before",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, machine });
-    const { cluster } = stage;
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, elector });
+    const { cluster } = fixture;
     const stateOf0 = (): string | undefined =>
-      stage.events
+      fixture.events
         .flatMap((event) => (event.kind === "member" && event.node === 1 ? event : []))
         .findLast(({ about }) => about === nodeName(0))?.state;
     faults.killForGood(cluster, 0);
-    stage.run(6_000);
+    fixture.run(6_000);
     faults.powerOffForGood(cluster, 0);
-    stage.run(1_300);
+    fixture.run(1_300);
     assert.equal(stateOf0(), "down");
     cluster.perform({ kind: "kernel", host: 0, state: "on" });
-    stage.run(350);
+    fixture.run(350);
     assert.equal(stateOf0(), "away");
   },
 };
@@ -422,24 +424,24 @@ const downWhateverCameBefore: Scenario = {
 const largeMinority: Scenario = {
   name: "in a cluster of 24, a node that was cut off from the speakers keeps none of their VIPs",
   seeds: [1],
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 24, groups: 0, machine });
-    const { cluster } = stage;
-    const everyone = stage.everyone();
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 24, groups: 0, elector });
+    const { cluster } = fixture;
+    const everyone = fixture.everyone();
     for (let index = 0; index < 46; index++) {
-      stage.add(
+      fixture.addVip(
         index,
         everyone.filter((_, id) => id === 0 || id === 1 + (index % 23)),
       );
     }
-    stage.run(500);
-    const before = stage.map();
-    const heal = faults.cut(cluster, allNodes(stage), [0]);
-    stage.run(1_280);
+    fixture.run(500);
+    const before = fixture.leaderByVip();
+    const heal = faults.block(cluster, allNodes(fixture), [0]);
+    fixture.run(1_280);
     heal();
-    stage.run(3_000);
+    fixture.run(3_000);
     for (const [address, leader] of before) {
-      if (leader !== 0) assert.equal(stage.leader(address), leader, address);
+      if (leader !== 0) assert.equal(fixture.leader(address), leader, address);
     }
   },
 };
@@ -447,17 +449,17 @@ const largeMinority: Scenario = {
 const largeFailover: Scenario = {
   name: "in a cluster of 20, a dead node's VIPs go at once also to nodes that don't observe it",
   seeds: [1],
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 20, groups: 0, machine });
-    const everyone = stage.everyone().map((each, id) => ({ ...each, score: Number(id === 0) }));
-    for (let index = 0; index < 10; index++) stage.add(index, everyone);
-    stage.run(500);
-    faults.powerOffForGood(stage.cluster, 0);
-    stage.expectServed(1_350, 0);
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 20, groups: 0, elector });
+    const everyone = fixture.everyone().map((each, id) => ({ ...each, score: Number(id === 0) }));
+    for (let index = 0; index < 10; index++) fixture.addVip(index, everyone);
+    fixture.run(500);
+    faults.powerOffForGood(fixture.cluster, 0);
+    fixture.expectServed(1_350, 0);
   },
 };
 
-export const silenceScenarios: readonly Scenario[] = [
+export const isolationScenarios: readonly Scenario[] = [
   ...lastNode,
   rareFrames,
   staysQuiet,
@@ -476,10 +478,10 @@ export const silenceScenarios: readonly Scenario[] = [
   returnsDuringTakeover,
   ...diesDuringReboot,
   confirmed,
-  standIn,
-  deafNode,
-  deafInLargeCluster,
-  overrulesLater,
+  announcesAfterProvisionalClaims,
+  isolatedNode,
+  isolatedInLargeCluster,
+  preemptsLater,
   flapDuringTakeover,
   downWhateverCameBefore,
   largeMinority,

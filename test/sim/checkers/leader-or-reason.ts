@@ -1,0 +1,40 @@
+/**
+ * No VIP is without a leader and without a published reason for long, whatever fails. If no
+ * candidate has a working speaker, the controller gives the reason.
+ */
+
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { Instant } from "../../../speaker/state-machine/machine.ts";
+import type { Checker, ClusterState } from "../cluster-state.ts";
+import { nodeIdOf } from "../events.ts";
+
+export const EXPLAINED_WITHIN_MS = 10_000;
+
+export class LeaderOrReasonChecker implements Checker {
+  readonly invariant = "a VIP has a leader or a published reason";
+  /** Number of times that a VIP had neither. */
+  checks = 0;
+  #since = new Map<string, Instant>();
+
+  tick(cluster: ClusterState): void {
+    const unexplained = cluster.rows().filter((row) => isUnexplained(cluster, row));
+    const before = this.#since;
+    this.#since = new Map();
+    for (const { address } of unexplained) {
+      const since = before.get(address) ?? cluster.now;
+      this.#since.set(address, since);
+      if (since === cluster.now) this.checks += 1;
+      if (cluster.now - since > EXPLAINED_WITHIN_MS)
+        cluster.fail(this.invariant, `${address} has neither`);
+    }
+  }
+}
+
+function isUnexplained(cluster: ClusterState, { address, candidates }: AddressRow): boolean {
+  if (cluster.leaders(address).size > 0 || cluster.answers(address).size > 0) return false;
+  if (cluster.nodes.some(({ explainedVips }) => explainedVips.has(address))) return false;
+  return candidates.some(({ node }) => {
+    const id = nodeIdOf(node);
+    return cluster.nodes[id]?.isSettled === true && cluster.hasCurrentView(id);
+  });
+}

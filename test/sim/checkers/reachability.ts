@@ -1,0 +1,84 @@
+/**
+ * Liveness at the client: every VIP that has a live, eligible speaker is reachable SERVED_WITHIN_MS
+ * after the last change, also while the network or a node continues to misbehave.
+ *
+ * Two hosts must reach it. A router never forgets the last gratuitous ARP. A new client sends ARP,
+ * and may take any of the answers. Neither knows anything about the speakers.
+ */
+
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
+import { macOf, nodeIdOf, nodeName } from "../events.ts";
+import type { HostId } from "../links.ts";
+
+export const SERVED_WITHIN_MS = 6000;
+/** A node that receives nothing sends a gratuitous ARP each minute. The leader may be stalling. */
+const DEFENSE_MS = 500;
+/** The failures during which the promise holds. With the others, MetalLB may fail too. */
+const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap", "order"];
+
+export class ReachabilityChecker implements Checker {
+  readonly invariant = "clients reach every VIP that has a live speaker";
+  /** Number of checked VIPs. */
+  checks = 0;
+  readonly #since = new Map<string, number>();
+
+  tick(cluster: ClusterState): void {
+    const changedAt = Math.max(cluster.changedAt, cluster.api.changedAt);
+    if (cluster.now - changedAt < SERVED_WITHIN_MS) return;
+    if (cluster.faultFreeSince(LASTING) === undefined) return;
+    for (const row of cluster.rows()) {
+      const problem = hasLiveSpeaker(cluster, row) ? whyUnreachable(cluster, row) : undefined;
+      this.checks += 1;
+      if (problem === undefined) {
+        this.#since.delete(row.address);
+        continue;
+      }
+      const since = this.#since.get(row.address) ?? cluster.now;
+      this.#since.set(row.address, since);
+      const hasIsolatedNode = cluster.nodes.some(({ id }) => cluster.receivesNothing(id));
+      if (hasIsolatedNode && cluster.now - since < DEFENSE_MS) continue;
+      cluster.fail(this.invariant, `${row.address}: ${problem}`);
+    }
+  }
+}
+
+/** Undefined if the router and a new client both reach a node that serves the VIP. */
+export function whyUnreachable(cluster: ClusterState, row: AddressRow): string | undefined {
+  const { network } = cluster;
+  const answers = answersFor(cluster, row.address);
+  // A speaker that stalls answers when it continues.
+  const isStalled = [...cluster.leaders(row.address)].some((id) => cluster.nodes[id]?.isStalled);
+  if (answers.length === 0 && !isStalled) return "nobody answers ARP";
+  const cached = network.cachedMac(cluster.gateway, row.address);
+  for (const mac of cached === undefined ? answers : [cached, ...answers]) {
+    const host = network.arp.hostOf(mac);
+    const who = mac === cached ? "the router" : "a new client";
+    if (!serves(cluster, host, row))
+      return `${who} sends to ${nodeName(host)}, which can't serve it`;
+  }
+  return undefined;
+}
+
+/** The MAC addresses that the switch or the speakers give to the client. */
+function answersFor({ nodes, network, client }: ClusterState, address: string): string[] {
+  const suppressed = network.arp.replyOfSwitch(address);
+  if (suppressed !== undefined) return [suppressed];
+  return nodes.flatMap(({ id, answerFor }) => {
+    const named = network.links.isBlocked(client, id) ? undefined : answerFor(address);
+    if (named === undefined || network.links.isBlocked(id, client)) return [];
+    return network.arp.visibleMac(id, macOf(named)) ?? [];
+  });
+}
+
+function hasLiveSpeaker(cluster: ClusterState, row: AddressRow): boolean {
+  const isForeign = cluster.network.arp.foreignIps.get(cluster.client)?.has(row.address) === true;
+  const nodes = row.candidates.map(({ node }) => nodeIdOf(node));
+  return !isForeign && nodes.some((id) => cluster.nodes[id]?.isSettled && serves(cluster, id, row));
+}
+
+function serves({ nodes, network, client }: ClusterState, id: HostId, row: AddressRow): boolean {
+  const isConnected = !network.links.isBlocked(client, id) && !network.links.isBlocked(id, client);
+  const isCandidate = row.candidates.some(({ node }) => node === nodeName(id));
+  return nodes[id]?.forwards === true && isConnected && isCandidate && !network.ipLost.has(id);
+}
