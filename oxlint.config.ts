@@ -12,7 +12,7 @@ const LAYERS: Record<string, string[][]> = {
     [""],
     ["main-thread/scenarios/"],
     ["main-thread/", "packet-thread/"],
-    ["main-thread/peering/", "main-thread/firewall/", "main-thread/connection-test/"],
+    ["main-thread/peering/", "main-thread/nftables/", "main-thread/connection-test/"],
     ["main-thread/table/", "main-thread/status/"],
     ["main-thread/status/writers/"],
     ["both-threads/"],

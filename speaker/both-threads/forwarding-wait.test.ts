@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { PROBE_INTERVAL_MS, ForwardingWait, WAIT_AT_MOST_MS } from "./forwarding-wait.ts";
+import { PROBE_INTERVAL_MS, ForwardingWait, MAX_FORWARDING_WAIT_MS } from "./forwarding-wait.ts";
 
 const API_SERVER = { address: "10.96.0.1", port: 443 };
 const WEB = { protocol: "TCP", port: 80, clients: [] } as const;
@@ -69,7 +69,9 @@ test("unforwarded addresses don't delay another one, and all time out together",
   }
   expect(most).toBeLessThan(10);
   expect(over.get("192.0.2.80")).toBeLessThan(200);
-  expect(new Set(stuck.map((address) => over.get(address)))).toEqual(new Set([WAIT_AT_MOST_MS]));
+  expect(new Set(stuck.map((address) => over.get(address)))).toEqual(
+    new Set([MAX_FORWARDING_WAIT_MS]),
+  );
 });
 
 test("probes as a client that may use the Service, of the address's family", () => {
@@ -86,7 +88,7 @@ test("probes as a client that may use the Service, of the address's family", () 
 /** Takes an address at this second, and returns the warnings until its probes end. */
 function lead(address: string, second: number): string[] {
   wait.begin(address, WEB, second * 1000);
-  const released = wait.timeout(second * 1000 + WAIT_AT_MOST_MS);
+  const released = wait.timeout(second * 1000 + MAX_FORWARDING_WAIT_MS);
   return released.flatMap(({ warning }) => warning ?? []);
 }
 

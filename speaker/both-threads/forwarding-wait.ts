@@ -18,7 +18,7 @@ import { type Instant, isDue } from "../state-machine/machine.ts";
 /** Time between two forwarding probes of the addresses that wait. */
 export const PROBE_INTERVAL_MS = 20;
 /** After this time, the address is announced anyway. */
-export const WAIT_AT_MOST_MS = HANDOVER_MS;
+export const MAX_FORWARDING_WAIT_MS = HANDOVER_MS;
 /**
  * kube-proxy writes the rules of many Services at once. So after this many failed probes, the
  * remaining addresses would probably fail too, and wait for the next round.
@@ -51,7 +51,7 @@ export interface ApiService {
 }
 
 /** An address whose wait is over. */
-export interface Released {
+export interface FinishedWait {
   readonly address: string;
   /** For the log, if the wait timed out. */
   readonly warning?: string;
@@ -85,7 +85,7 @@ export class ForwardingWait {
   begin(address: string, sample: ClientSample, now: Instant): void {
     const connection = connectionTo(address, sample);
     if (this.#system.isForwarded(connection) || !this.hasKubeProxy()) return;
-    const until = now + WAIT_AT_MOST_MS;
+    const until = now + MAX_FORWARDING_WAIT_MS;
     this.#probed.set(address, { connection, until, timeoutsBefore: this.#timeouts });
     this.#probeAt ??= now + PROBE_INTERVAL_MS;
   }
@@ -101,21 +101,21 @@ export class ForwardingWait {
   }
 
   /** Probes again, and returns the addresses whose wait is over. */
-  timeout(now: Instant): Released[] {
+  timeout(now: Instant): FinishedWait[] {
     if (!isDue(this.#probeAt, now)) return [];
-    const forwarded = this.#probeRound();
+    const forwarded = this.#probeBatch();
     if (forwarded.size > 0) this.#timeouts = 0;
-    const released: Released[] = [];
+    const finished: FinishedWait[] = [];
     for (const [address, probed] of this.#probed) {
       const isForwarded = forwarded.has(address);
       if (!isForwarded && !isDue(probed.until, now)) continue;
       if (this.isWaiting(address)) {
-        released.push(isForwarded ? { address } : this.#timeOut(address, probed));
+        finished.push(isForwarded ? { address } : this.#timeOut(address, probed));
       }
       this.#probed.delete(address);
     }
     this.#probeAt = this.#probed.size === 0 ? undefined : now + PROBE_INTERVAL_MS;
-    return released;
+    return finished;
   }
 
   nextTimeout(): Instant | undefined {
@@ -123,7 +123,7 @@ export class ForwardingWait {
   }
 
   /** Returns the addresses that this node has begun to forward. */
-  #probeRound(): Set<string> {
+  #probeBatch(): Set<string> {
     const forwarded = new Set<string>();
     let failures = 0;
     // A copy, because the loop moves entries to the end.
@@ -142,11 +142,11 @@ export class ForwardingWait {
     return forwarded;
   }
 
-  #timeOut(address: string, { timeoutsBefore }: Probed): Released {
+  #timeOut(address: string, { timeoutsBefore }: Probed): FinishedWait {
     const counts = timeoutsBefore === this.#timeouts;
     if (counts) this.#timeouts += 1;
     const what =
-      `kube-proxy has no rule for ${address} after ${WAIT_AT_MOST_MS / 1000} s, ` +
+      `kube-proxy has no rule for ${address} after ${MAX_FORWARDING_WAIT_MS / 1000} s, ` +
       "so this node announces it anyway.";
     const next = counts && this.#timeouts === MAX_TIMEOUTS ? STOPS_WAITING : CHECK_KUBE_PROXY;
     return { address, warning: `${what} ${next}` };

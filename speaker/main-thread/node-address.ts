@@ -28,7 +28,7 @@ export class NodeAddressWatcher {
    * Whether the socket's address has ever been the pod's. If not, the user has chosen another
    * address, which a restart wouldn't change.
    */
-  #followsPod = false;
+  #usesPodAddress = false;
   #missedChecks = 0;
   #timer: Timer | undefined;
 
@@ -72,9 +72,9 @@ export class NodeAddressWatcher {
   #newAddress(): string | undefined {
     const { bindAddress, podAddress, hasAddress } = this.#options;
     const address = podAddress();
-    if (address === bindAddress) this.#followsPod = true;
+    if (address === bindAddress) this.#usesPodAddress = true;
     const hasChanged = address !== undefined && address !== bindAddress;
-    if (!this.#followsPod || !hasChanged) return undefined;
+    if (!this.#usesPodAddress || !hasChanged) return undefined;
     return hasAddress(address) ? address : undefined;
   }
 }

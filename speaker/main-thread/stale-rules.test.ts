@@ -2,13 +2,13 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import type { ToPacketThread } from "../both-threads/thread-protocol.ts";
 import type { StaleRulesEvidence } from "../election/vip/readiness.ts";
-import { StaleRules } from "./stale-rules.ts";
+import { StaleRulesDetector } from "./stale-rules.ts";
 
 interface Speaker {
   readonly clock: FakeClock;
   /** What the speaker finds on its node. */
   readonly node: { isRunning: boolean | undefined; isSynced: boolean };
-  readonly rules: StaleRules;
+  readonly rules: StaleRulesDetector;
   readonly sent: readonly ToPacketThread[];
   /** Whether there is evidence against this node, after kube-proxy was in this state for 10 s. */
   readonly isStaleAfter: (isRunning: boolean | undefined) => Promise<boolean>;
@@ -19,7 +19,7 @@ function start(isRunning = true): Speaker {
   const clock = new FakeClock();
   const node: Speaker["node"] = { isRunning, isSynced: true };
   const sent: ToPacketThread[] = [];
-  const rules = new StaleRules({
+  const rules = new StaleRulesDetector({
     node: "own",
     clock,
     isKubeProxyRunning: async () => node.isRunning,
@@ -30,7 +30,7 @@ function start(isRunning = true): Speaker {
   const isStaleAfter = async (state: boolean | undefined): Promise<boolean> => {
     node.isRunning = state;
     await clock.advance(10_000);
-    return rules.areOn("own");
+    return rules.isStale("own");
   };
   return { clock, node, rules, sent, isStaleAfter };
 }
@@ -61,15 +61,15 @@ test("on a NotReady Node, the evidence ends a second after kube-proxy is back", 
   expect(await isStaleAfter(false)).toBe(true);
   node.isRunning = true;
   await clock.advance(1_000);
-  expect(rules.areOn("own")).toBe(false);
+  expect(rules.isStale("own")).toBe(false);
 });
 
 test("the evidence of a lost API server ends when the caches are up to date", () => {
   const { node, rules } = start();
   node.isSynced = false;
-  expect(rules.areOn("own")).toBe(true);
+  expect(rules.isStale("own")).toBe(true);
   node.isSynced = true;
-  expect(rules.areOn("own")).toBe(false);
+  expect(rules.isStale("own")).toBe(false);
 });
 
 test.each<[string, StaleRulesEvidence]>([
@@ -80,7 +80,7 @@ test.each<[string, StaleRulesEvidence]>([
   const publish = (evidence: StaleRulesEvidence): boolean[] => {
     const info = { hasQuorum: true, isStopping: false, interfaces: [], macs: [], ...evidence };
     rules.onThreadMessage({ kind: "memberInfo", node: "other", info });
-    return ["other", "third", "own"].map((node) => rules.areOn(node));
+    return ["other", "third", "own"].map((node) => rules.isStale(node));
   };
   expect(publish(lost)).toEqual([true, false, false]);
   expect(publish({ isSynced: true, hasLostKubeProxy: false })).toEqual([false, false, false]);

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { ForwardingWait, WAIT_AT_MOST_MS } from "../both-threads/forwarding-wait.ts";
+import { ForwardingWait, MAX_FORWARDING_WAIT_MS } from "../both-threads/forwarding-wait.ts";
 import type { PacketThreadMessage } from "../both-threads/table-queue.ts";
 import type { ElectionInput, ElectionOutput } from "../election/election-protocol.ts";
 import { type AddressBinding, decodeAddressBinding } from "../layer2/address-binding.ts";
@@ -295,7 +295,7 @@ describe("the wait for the data plane", () => {
         fixture.run(100);
       },
     ],
-    ["its time is over", (fixture) => fixture.run(WAIT_AT_MOST_MS)],
+    ["its time is over", (fixture) => fixture.run(MAX_FORWARDING_WAIT_MS)],
   ])("ends with `forwarding` and an announcement when %s", (_name, end) => {
     const fixture = new LoopWithHost("IPv4");
     fixture.delayForwarding();

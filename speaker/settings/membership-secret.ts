@@ -8,13 +8,13 @@ import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { secrets } from "../../lib/kube/objects.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
-import { type MembershipSources, SECRET_KEY_FILE } from "./membership-settings.ts";
+import { type MembershipSystem, SECRET_KEY_FILE } from "./membership-settings.ts";
 
 /** Longest wait for the Secret (milliseconds). The chart's startup probe waits as long. */
 export const SECRET_WAIT_MS = 60_000;
 const POLL_MS = 200;
 
-type ReadFile = MembershipSources["readFile"];
+type ReadFile = MembershipSystem["readFile"];
 
 export interface MembershipSecretOptions {
   readonly client: Pick<KubeClient, "get">;
@@ -61,7 +61,7 @@ function isMounted(directory: string, readFile: ReadFile): boolean {
   try {
     return readFile(join(directory, SECRET_KEY_FILE)) !== undefined;
   } catch {
-    // The file exists but can't be read. Don't wait: `chooseMembership` reports the error.
+    // The file exists but can't be read. Don't wait: `parseMembership` reports the error.
     return true;
   }
 }

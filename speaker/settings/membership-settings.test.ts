@@ -1,14 +1,14 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { parseSpeakerFlags } from "./flags.ts";
-import { chooseMembership, type MembershipChoice } from "./membership-settings.ts";
+import { parseMembership, type ParsedMembership } from "./membership-settings.ts";
 
 const REQUIRED = ["--ml-bindaddr=172.20.0.11", "--ml-labels=app=metallb,component=speaker"];
 
 function choose(
   argv: readonly string[],
   files: Readonly<Record<string, string | Error>> = {},
-): MembershipChoice {
+): ParsedMembership {
   const parsed = parseSpeakerFlags(["--node-name=node1", ...argv], {});
   if (parsed.kind !== "run") throw new Error(JSON.stringify(parsed));
   const readFile = (path: string): string | undefined => {
@@ -16,10 +16,10 @@ function choose(
     if (found instanceof Error) throw found;
     return found;
   };
-  return chooseMembership(parsed.values, { readFile, bootUnixMs: 1_700_000_000_123 });
+  return parseMembership(parsed.values, { readFile, bootUnixMs: 1_700_000_000_123 });
 }
 
-describe("chooseMembership", () => {
+describe("parseMembership", () => {
   test("takes the address, the labels, and the other flags", () => {
     expect(
       choose([

@@ -43,7 +43,7 @@ interface BindAddress {
 }
 
 /** What the command line sets. */
-export type MembershipChoice =
+export type ParsedMembership =
   | {
       readonly kind: "valid";
       readonly settings: MembershipSettings;
@@ -53,7 +53,7 @@ export type MembershipChoice =
     }
   | InvalidSetting;
 
-export interface MembershipSources {
+export interface MembershipSystem {
   /**
    * Text of a file, or undefined if it doesn't exist.
    *
@@ -65,13 +65,13 @@ export interface MembershipSources {
 }
 
 /** Reads the membership flags and the keys. Never throws. An error message never contains a key. */
-export function chooseMembership(
+export function parseMembership(
   flags: SpeakerFlagValues,
-  sources: MembershipSources,
-): MembershipChoice {
+  system: MembershipSystem,
+): ParsedMembership {
   const bind = readBindAddress(flags["ml-bindaddr"], flags.host);
   if (bind.kind === "error") return bind;
-  const secret = readSecret(flags["ml-secret-key-path"], sources);
+  const secret = readSecret(flags["ml-secret-key-path"], system);
   if (secret.kind === "error") return secret;
   const keys = secret.texts.map((text) => createHash("sha256").update(text).digest());
   return {
@@ -87,7 +87,7 @@ export function chooseMembership(
       // --profile selects the fast one.
       profile: flags["ml-wan-config"] && flags.profile === "default" ? "calm" : flags.profile,
       failback: flags.failback,
-      bootUnixMs: sources.bootUnixMs,
+      bootUnixMs: system.bootUnixMs,
     },
   };
 }
@@ -120,16 +120,16 @@ function readBindAddress(text: string, host?: string): BindAddress | InvalidSett
  */
 function readSecret(
   folder: string | undefined,
-  sources: MembershipSources,
+  system: MembershipSystem,
 ): { readonly kind: "texts"; readonly texts: readonly string[] } | InvalidSetting {
   if (folder === undefined) return { kind: "texts", texts: [] };
   const path = `${folder.replace(/\/$/, "")}/${SECRET_KEY_FILE}`;
   try {
-    const text = sources.readFile(path);
+    const text = system.readFile(path);
     if (text === undefined) {
       return { kind: "error", message: `--ml-secret-key-path: there is no file ${path}` };
     }
-    const second = sources.readFile(path.replace(/[^/]*$/, SECOND_KEY_FILE));
+    const second = system.readFile(path.replace(/[^/]*$/, SECOND_KEY_FILE));
     return { kind: "texts", texts: [text, second].flatMap((each) => nonEmpty(each) ?? []) };
   } catch (error) {
     const reason = messageOf(error);

@@ -2,7 +2,7 @@
 import { execSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { inNetworkNamespace } from "../../lab/network-namespace.ts";
-import { systemNftables } from "../../speaker/main-thread/firewall/nftables.ts";
+import { systemNftables } from "../../speaker/main-thread/nftables/nftables.ts";
 import { withSkipReason } from "../skip-reason.ts";
 import { ADD_FOREIGN_SET, CURRENT_NFT, whyNoCurrentNft } from "./current-nft.ts";
 import { expectRulesRoundTrip } from "./nft-round-trip.ts";

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { inNetworkNamespace } from "../../lab/network-namespace.ts";
-import { systemNftables } from "../../speaker/main-thread/firewall/nftables.ts";
-import { drainingRules, pingRules } from "../../speaker/main-thread/firewall/rules.ts";
+import { systemNftables } from "../../speaker/main-thread/nftables/nftables.ts";
+import { drainingRules, pingRules } from "../../speaker/main-thread/nftables/rule-scripts.ts";
 
 const ADDRESSES = {
   IPv4: { vip: "192.0.2.1", address: "192.0.2.2" },
@@ -21,5 +21,5 @@ export async function expectRulesRoundTrip(
   await inside(() => systemNftables.apply(family, pingRules(family, [vip])));
   const latest = await inside(() => systemNftables.readMap(family, "latest"));
   expect([...latest]).toEqual([[vip, address]]);
-  expect(await inside(() => systemNftables.readLed(family))).toEqual([vip]);
+  expect(await inside(() => systemNftables.readLedVips(family))).toEqual([vip]);
 }

@@ -353,8 +353,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     };
     if (connected.length === 0) return { result: this.#failureOf(host), connections };
     const tolerated = connections.attempts < MAX_ATTEMPTS ? 0 : TOLERATED_LOSSES;
-    const isWhole = connections.attempts - connections.connected <= tolerated;
-    return { result: isWhole ? "Connected" : "Partial", connections };
+    const isTolerable = connections.attempts - connections.connected <= tolerated;
+    return { result: isTolerable ? "Connected" : "Partial", connections };
   }
 
   /** Why no connection worked. `host` is undefined if no router has answered. */

@@ -20,7 +20,7 @@ import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
 import { isArpFrame, SYN } from "../../wire/tcp-frame.ts";
 import type { TestResult } from "./connection-test.ts";
 import { ConnectionTester } from "./connection-tester.ts";
-import { combineAddresses, summarize } from "./service-outcome.ts";
+import { combineAddresses, combinePorts } from "./service-outcome.ts";
 
 const namespace = "metallb-system";
 const NODES = ["node1", "node2", "node3", "node4"];
@@ -121,7 +121,7 @@ class TesterFixture {
         node,
         table,
         leads: () => this.leaders.includes(node),
-        podsOf: () => 2,
+        podCountOf: () => 2,
         tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],
         defaultGateways: () => [],
         openConnectionTestSockets: () => {
@@ -316,7 +316,7 @@ test.each<[TestResult[], object]>([
     connections: { attempts: 1, connected: Number(result === "Connected"), refused: 0 },
   }));
   const second = { ...combineAddresses(outcomes), port: 443 };
-  expect(summarize([{ result: "Connected", port: 80 }, second], 2)).toMatchObject(expected);
+  expect(combinePorts([{ result: "Connected", port: 80 }, second], 2)).toMatchObject(expected);
 });
 
 test("finds the last of 100 ports closed, and tests such a Service less often", async () => {
@@ -349,7 +349,7 @@ test("tests a new Service soon, however many others fail", async () => {
     node: "node2",
     table,
     leads: () => false,
-    podsOf: () => 2,
+    podCountOf: () => 2,
     tcpPortsOf: () => [80],
     defaultGateways: () => [],
     openConnectionTestSockets: (_index, target) => {

@@ -14,6 +14,6 @@ export interface ConnectionTesterOptions extends TestSystem {
   /** Whether this node is the leader of the Service. The status objects can lag behind. */
   readonly leads: (service: string) => boolean;
   /** Number of the Service's endpoints that get traffic. */
-  readonly podsOf: (service: string) => number;
+  readonly podCountOf: (service: string) => number;
   readonly tcpPortsOf: (service: string) => readonly number[];
 }

@@ -83,7 +83,7 @@ function isClosed({ result, address }: TestOutcome): boolean {
 }
 
 /** Whether the result is clear already, so that the remaining ports needn't be tested. */
-export function isComplete(outcomes: readonly PortOutcome[]): boolean {
+export function isResultFinal(outcomes: readonly PortOutcome[]): boolean {
   const failed = outcomes.filter((each) => each.result !== "Connected" && !isClosed(each));
   const concernsAddress = failed.some(({ result }) => OF_ADDRESS.includes(result));
   return concernsAddress || failed.length >= MAX_FAILED_PORTS;
@@ -95,7 +95,7 @@ export function isComplete(outcomes: readonly PortOutcome[]): boolean {
  *
  * @param portCount the number of the Service's TCP ports
  */
-export function summarize(
+export function combinePorts(
   outcomes: readonly PortOutcome[],
   portCount: number,
 ): ServiceOutcome | undefined {

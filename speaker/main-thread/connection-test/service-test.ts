@@ -9,17 +9,17 @@ import { MAX_ATTEMPTS, type TestOutcome } from "./connection-test.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { runTest } from "./run-test.ts";
 import type { PortOutcome, ServiceOutcome } from "./service-outcome.ts";
-import { combineAddresses, isComplete, portsToTest, summarize } from "./service-outcome.ts";
+import { combineAddresses, isResultFinal, portsToTest, combinePorts } from "./service-outcome.ts";
 
 /**
  * Time to the test that confirms an unexpected result. The first result can be an accident: the
  * address was moving, a pod was restarting, or packets got lost. A new leader may stay silent for
- * `WAIT_AT_MOST_MS` (speaker/both-threads/forwarding-wait.ts), and its second test ends later than
- * that.
+ * `MAX_FORWARDING_WAIT_MS` (speaker/both-threads/forwarding-wait.ts), and its second test ends
+ * later than that.
  */
 const CONFIRM_DELAY_MS = 1_000;
 /** Most tests of one port in a row. If no result is confirmed by then, the last one counts. */
-const MAX_ROUNDS = 4;
+const MAX_RUNS = 4;
 /** Connections for each pod in a short test. If one pod fails, 98% of these tests notice. */
 const ATTEMPTS_PER_POD = 4;
 
@@ -50,9 +50,9 @@ export async function testService(test: ServiceTest): Promise<ServiceOutcome | u
     const outcome = await testPort(test, port);
     if (outcome === undefined) return undefined;
     outcomes.push({ ...outcome, port });
-    if (isComplete(outcomes)) break;
+    if (isResultFinal(outcomes)) break;
   }
-  return summarize(outcomes, tcpPorts.length);
+  return combinePorts(outcomes, tcpPorts.length);
 }
 
 /**
@@ -66,11 +66,11 @@ export async function testService(test: ServiceTest): Promise<ServiceOutcome | u
 async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
   const expected = expectedResult(test.leader, port);
   let outcome: TestOutcome | undefined;
-  for (let round = 0; round < MAX_ROUNDS; round += 1) {
-    if (round > 0) await sleep(test.clock, CONFIRM_DELAY_MS);
+  for (let run = 0; run < MAX_RUNS; run += 1) {
+    if (run > 0) await sleep(test.clock, CONFIRM_DELAY_MS);
     if (test.isCanceled()) break;
     const previous = outcome?.result;
-    const isShort = round === 0 && expected === "Connected";
+    const isShort = run === 0 && expected === "Connected";
     outcome = await testAddresses(test, port, isShort ? shortTestAttempts(test) : MAX_ATTEMPTS);
     if (outcome === undefined || outcome.result === expected || outcome.result === previous) break;
   }
@@ -84,8 +84,8 @@ function expectedResult({ test }: LeaderStatus, port: number): string | undefine
 }
 
 /** Number of connections in a short test, which is the first test of a port that should work. */
-function shortTestAttempts({ service, podsOf }: ServiceTest): number {
-  const pods = podsOf(service);
+function shortTestAttempts({ service, podCountOf }: ServiceTest): number {
+  const pods = podCountOf(service);
   return pods === 0 ? MAX_ATTEMPTS : Math.min(ATTEMPTS_PER_POD * pods, MAX_ATTEMPTS);
 }
 

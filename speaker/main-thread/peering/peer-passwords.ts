@@ -78,7 +78,7 @@ export class PeerPasswords {
     return { informer, dueAt, timer: clock.after(LOAD_WITHIN_MS, onChange) };
   }
 
-  of({ password }: BgpPeer): PeerPassword {
+  passwordOf({ password }: BgpPeer): PeerPassword {
     if (password === undefined) return {};
     if (password.kind === "text") return { text: password.text };
     const { name } = password;
@@ -119,7 +119,7 @@ export class PeerPasswords {
   /** One error for each of these peers whose password can't be used. */
   errors(peers: readonly BgpPeer[]): FieldError[] {
     return peers.flatMap((peer) => {
-      const password = this.of(peer);
+      const password = this.passwordOf(peer);
       if (password.problem === undefined || password.isLoading === true) return [];
       const message = password.problem;
       return { kind: "BGPPeer", name: peer.name, path: "spec.passwordSecret", message };

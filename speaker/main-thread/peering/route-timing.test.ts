@@ -95,13 +95,13 @@ test.each([
 });
 
 test("while kube-proxy lacks a newcomer, the older Service's nodes keep the better route", () => {
-  const newcomer = service(80, "Local", "node1", "node2", "node3");
+  const newer = service(80, "Local", "node1", "node2", "node3");
   const slow = new Speaker();
   const older = service(25, "Local", "node1", "node2");
   slow.routes(older);
   slow.missingRules.add(80);
-  const [withOlder] = slow.routes(older, newcomer);
-  const [without] = new Speaker().routes(service(25, "Local", "node2", "node3"), newcomer);
+  const [withOlder] = slow.routes(older, newer);
+  const [without] = new Speaker().routes(service(25, "Local", "node2", "node3"), newer);
   expect(withOlder?.asPathPrepend).toBeLessThan(without?.asPathPrepend ?? 0);
   expect(withOlder?.localPref).toBeGreaterThan(without?.localPref ?? Infinity);
 });

@@ -36,7 +36,7 @@ export class RouteTiming {
    * What this node announces, or will announce when it forwards the traffic. The key is a Service
    * with one of its addresses.
    */
-  #taken: ReadonlyMap<string, { readonly ip: string; readonly isWaiting: boolean }> = new Map();
+  #planned: ReadonlyMap<string, { readonly ip: string; readonly isWaiting: boolean }> = new Map();
   /** For each Service with a pod on this node: since when another node has had a ready pod. */
   #othersSince: ReadonlyMap<string, Instant> = new Map();
   /** When the next route to a terminating pod has stayed long enough. */
@@ -50,7 +50,7 @@ export class RouteTiming {
   /** What this node should announce now. */
   choose(services: readonly ServiceWithEndpoints[], context: BgpContext): BgpAnnouncement[] {
     const now = this.#options.clock.now();
-    const served = this.#keepEnding(services, context.node.name, now);
+    const served = this.#keepTerminating(services, context.node.name, now);
     const planned = served.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
     const announcements = this.#whenForwarded(planned, now);
     this.#setTimer();
@@ -63,26 +63,26 @@ export class RouteTiming {
    */
   #whenForwarded(planned: readonly BgpAnnouncement[], now: Instant): BgpAnnouncement[] {
     const { forwarding } = this.#options;
-    const before = this.#taken;
+    const before = this.#planned;
     const byKey = new Map(planned.map((each) => [keyOf(each), each]));
     for (const [key, { ip }] of before) if (!byKey.has(key)) forwarding.end(ip);
     for (const [key, { ip, sample }] of byKey) {
       if (!before.has(key) && sample !== undefined) forwarding.begin(ip, sample, now);
     }
-    this.#taken = new Map(
+    this.#planned = new Map(
       [...byKey].map(([key, { ip }]) => {
         const mayWait = before.get(key)?.isWaiting ?? true;
         return [key, { ip, isWaiting: mayWait && forwarding.isWaiting(ip) }];
       }),
     );
-    return planned.filter((each) => this.#taken.get(keyOf(each))?.isWaiting === false);
+    return planned.filter((each) => this.#planned.get(keyOf(each))?.isWaiting === false);
   }
 
   /**
    * Counts the terminating pods on this node as ready, until another node has had a ready pod for
    * TAKEOVER_MS.
    */
-  #keepEnding(
+  #keepTerminating(
     services: readonly ServiceWithEndpoints[],
     node: string,
     now: Instant,

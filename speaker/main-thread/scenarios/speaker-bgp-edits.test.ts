@@ -295,8 +295,8 @@ test("a NotReady node steps back without kube-proxy, if a Ready one has a peer",
 
   cluster.withoutKubeProxy.clear();
   await cluster.clock.advance(20_000);
-  const verdicts = cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
-  expect(verdicts.map(({ fields }) => fields?.["reason"])).toEqual(["NotReady", "Fit"]);
+  const lines = cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
+  expect(lines.map(({ fields }) => fields?.["reason"])).toEqual(["NotReady", "Fit"]);
 });
 
 test("a NotReady node that never had kube-proxy keeps its routes", async () => {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { bgpPeers, nodes, services } from "../../../lib/kube/objects.ts";
-import { GATHER_MS } from "../table/table-reconciler.ts";
+import { BATCH_MS } from "../table/table-reconciler.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
@@ -33,10 +33,10 @@ describe("Speaker, when many Services change", () => {
     await clock.advance(1);
     expect(deltas().slice(before)).toStrictEqual([["172.20.255.201"]]);
     addService(api, "svc3", "172.20.255.202");
-    await clock.advance(GATHER_MS / 2);
+    await clock.advance(BATCH_MS / 2);
     addService(api, "svc4", "172.20.255.203");
     expect(deltas().length, JSON.stringify(deltas())).toBe(before + 1);
-    await clock.advance(GATHER_MS / 2);
+    await clock.advance(BATCH_MS / 2);
     expect(deltas().slice(before + 1)).toStrictEqual([["172.20.255.202", "172.20.255.203"]]);
   });
 

@@ -82,7 +82,7 @@ export class ConfigReconciler {
       );
       this.#reconcileIn(RECHECK_MS);
     }
-    this.#conclude(problems);
+    this.#reportProblems(problems);
   }
 
   /**
@@ -114,7 +114,7 @@ export class ConfigReconciler {
     this.#planned = { at, timer: this.#options.clock.after(ms, () => this.reconcile()) };
   }
 
-  #conclude(problems: readonly string[]): void {
+  #reportProblems(problems: readonly string[]): void {
     const text = problems.join("\n");
     if (text === this.#problems) return;
     this.#problems = text;

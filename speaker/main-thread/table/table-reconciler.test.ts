@@ -98,7 +98,7 @@ test("the pods of a Service include terminating ones that serve, but no failing 
   const counts: number[] = [];
   await reconciledAfter(serviceWith(), 0, (reconciler) => {
     reconciler.endpointsChanged({ kind: "added", object: { ...sliceWith(0), endpoints } });
-    counts.push(reconciler.endpointsOf(KEY));
+    counts.push(reconciler.endpointCountOf(KEY));
   });
   expect(counts).toEqual([2]);
 });

@@ -21,7 +21,7 @@ import {
 import { Traffic } from "../../../lab/observers/traffic.ts";
 import { searchPath } from "../../../lab/programs.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
-import { drainingRules, pingRules } from "../../../speaker/main-thread/firewall/rules.ts";
+import { drainingRules, pingRules } from "../../../speaker/main-thread/nftables/rule-scripts.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 

@@ -14,7 +14,7 @@ import { type Clock, rfc3339Seconds } from "../../../../lib/runtime/clock.ts";
 import type { LeadReason } from "../../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../../layer2/network-interface.ts";
 import {
-  isObjectName,
+  isHeraldName,
   NODE_LABEL,
   objectName,
   SERVICE_NAME_LABEL,
@@ -34,7 +34,7 @@ const DELETE_AFTER_MS = [1_000, 2_000, 4_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS
 const COMES_BACK_MS = 60_000;
 
 /** The objects of other nodes for a Service that this node leads. */
-interface Rivals {
+interface OtherLeaderObjects {
   /** How many have appeared, each soon after a deletion. */
   count: number;
   /** When one last appeared or was deleted. */
@@ -50,7 +50,7 @@ export interface LedAddress {
 }
 
 /** How this node announces a Service. */
-export interface Leading {
+export interface LedService {
   readonly address: LedAddress;
   /** Whether the Service's advertisements limit it to certain interfaces. */
   readonly isRestricted: boolean;
@@ -61,7 +61,7 @@ export class LeaderStatuses {
   readonly #statuses: StatusObjects;
   readonly #clock: Clock;
   /** By Service. */
-  readonly #rivals = new Map<string, Rivals>();
+  readonly #otherLeaders = new Map<string, OtherLeaderObjects>();
   /** The objects of all nodes. */
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
 
@@ -75,7 +75,7 @@ export class LeaderStatuses {
    * Writes or deletes this node's status for the Service ("namespace/name"). `leading` is undefined
    * if this node isn't the leader.
    */
-  setLeading(service: string, leading: Leading | undefined): void {
+  setLeading(service: string, leading: LedService | undefined): void {
     const own = objectName("l2", this.#node, service);
     const hasLed = this.leads(service);
     this.#statuses.set(
@@ -83,10 +83,10 @@ export class LeaderStatuses {
       leading === undefined ? undefined : statusOf(this.#node, service, leading),
     );
     if (hasLed === this.leads(service)) return;
-    this.#rivals.delete(service);
+    this.#otherLeaders.delete(service);
     for (const { metadata } of this.#found.objectsOf(service)) {
       if (metadata.name === own) continue;
-      if (hasLed) this.#statuses.spare(metadata.name);
+      if (hasLed) this.#statuses.cancelCorrection(metadata.name);
       else this.#statuses.correct(metadata.name, 0);
     }
   }
@@ -98,7 +98,7 @@ export class LeaderStatuses {
   nodeOfMetalLb(service: string): string | undefined {
     for (const { metadata, status } of this.#found.objectsOf(service)) {
       const { node } = (status ?? {}) as { readonly node?: string };
-      if (node !== undefined && !isObjectName(metadata.name)) return node;
+      if (node !== undefined && !isHeraldName(metadata.name)) return node;
     }
     return undefined;
   }
@@ -120,23 +120,23 @@ export class LeaderStatuses {
     const own = objectName("l2", this.#node, service);
     if (name === own || change.kind === "updated" || !this.leads(service)) return;
     const now = this.#clock.now();
-    const rivals = this.#rivals.get(service) ?? { count: 0, changedAt: now };
-    this.#rivals.set(service, rivals);
+    const others = this.#otherLeaders.get(service) ?? { count: 0, changedAt: now };
+    this.#otherLeaders.set(service, others);
     if (change.kind === "deleted") {
-      this.#statuses.spare(name);
+      this.#statuses.cancelCorrection(name);
     } else {
-      if (now > rivals.changedAt + COMES_BACK_MS) rivals.count = 0;
-      const round = Math.min(rivals.count++, DELETE_AFTER_MS.length - 1);
-      this.#statuses.correct(name, DELETE_AFTER_MS[round] ?? 0);
+      if (now > others.changedAt + COMES_BACK_MS) others.count = 0;
+      const step = Math.min(others.count++, DELETE_AFTER_MS.length - 1);
+      this.#statuses.correct(name, DELETE_AFTER_MS[step] ?? 0);
     }
-    rivals.changedAt = now;
+    others.changedAt = now;
   }
 }
 
 function statusOf(
   node: string,
   service: string,
-  { address, isRestricted }: Leading,
+  { address, isRestricted }: LedService,
 ): ReturnType<typeof serviceStatus> {
   const interfaces = address.interfaces.toSorted((a, b) => compareText(a.name, b.name));
   return serviceStatus(node, service, {

@@ -14,8 +14,8 @@ test("keeps the latest Services of a large failover, in one entry", () => {
 test("a tenant that keeps moving its Service doesn't erase the history of others", () => {
   const history = new MoveHistory();
   history.add("shop/web", FAILOVER);
-  for (let turn = 0; turn < 2 * MAX_REPORTS; turn++) {
-    history.add("tenant/restless", { at: new Date(turn).toISOString(), reason: "HandedOver" });
+  for (let move = 0; move < 2 * MAX_REPORTS; move++) {
+    history.add("tenant/restless", { at: new Date(move).toISOString(), reason: "HandedOver" });
   }
   expect(history.list()).toHaveLength(1 + MAX_MOVES_PER_SERVICE);
   expect(history.list()[0]?.services).toEqual(["shop/web"]);

@@ -1,7 +1,7 @@
 /** nftables in memory, for tests. */
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Nftables } from "./nftables.ts";
-import { type DrainingMaps, SYNTAX } from "./rules.ts";
+import { type DrainingMaps, SYNTAX } from "./rule-scripts.ts";
 
 export class FakeNftables implements Nftables {
   readonly scripts: string[] = [];
@@ -20,7 +20,7 @@ export class FakeNftables implements Nftables {
     return new Map(matches.map(([, vip = "", nextHop = ""]) => [vip, nextHop]));
   }
 
-  async readLed(family: IpFamily): Promise<string[]> {
+  async readLedVips(family: IpFamily): Promise<string[]> {
     return this.elementsOf(family, "led").match(/\S+(?= timeout)/g) ?? [];
   }
 

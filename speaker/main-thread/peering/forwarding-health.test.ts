@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { CachedNode } from "../../../lib/kube/strip.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { NodeFitness } from "./node-fitness.ts";
+import { ForwardingHealth } from "./forwarding-health.ts";
 
 /** All times are seconds since the start of the speaker. */
 interface History {
@@ -30,7 +30,7 @@ async function changesIn(history: History): Promise<number[]> {
     return { metadata: { name }, status: { conditions } };
   };
   const changes: number[] = [];
-  const fitness = new NodeFitness({
+  const health = new ForwardingHealth({
     node: "own",
     clock,
     log: silentLogger,
@@ -44,11 +44,11 @@ async function changesIn(history: History): Promise<number[]> {
     hasStaleRules: (node) => isOn(node === "own" ? ownStale : otherStale),
     onChange: () => changes.push(seconds()),
   });
-  fitness.start();
+  health.start();
   for (let second = 1; second < 120; second++) {
     await clock.advance(1000);
-    if (own.includes(second)) fitness.nodeChanged(nodeOf("own", own));
-    expect(fitness.reason !== undefined).toBe(changes.length % 2 === 1);
+    if (own.includes(second)) health.nodeChanged(nodeOf("own", own));
+    expect(health.reason !== undefined).toBe(changes.length % 2 === 1);
   }
   return changes;
 }

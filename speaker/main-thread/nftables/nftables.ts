@@ -7,7 +7,7 @@
  */
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import { runProgram } from "../../../lib/runtime/child-process.ts";
-import { COUNTER, type DrainingMaps, SYNTAX, TABLE } from "./rules.ts";
+import { COUNTER, type DrainingMaps, SYNTAX, TABLE } from "./rule-scripts.ts";
 
 /** After this time, `nft` is killed (milliseconds). */
 const NFT_TIMEOUT_MS = 10_000;
@@ -20,7 +20,7 @@ export interface Nftables {
   /** What an earlier speaker has left in a map: a next hop by VIP. Empty if it can't be read. */
   readMap(family: IpFamily, name: keyof DrainingMaps): Promise<ReadonlyMap<string, string>>;
   /** The VIPs for which an earlier speaker has answered ping. Empty if the set can't be read. */
-  readLed(family: IpFamily): Promise<readonly string[]>;
+  readLedVips(family: IpFamily): Promise<readonly string[]>;
   /**
    * The number of packets forwarded since the table was created. 0 if the counter can't be
    * read.
@@ -54,7 +54,7 @@ export const systemNftables: Nftables = {
       }),
     );
   },
-  async readLed(family) {
+  async readLedVips(family) {
     const listed = await list(`list set ${tableOf(family)} led`);
     return listed.flatMap(({ set }) => set?.elem ?? []).flatMap(({ elem }) => elem?.val ?? []);
   },

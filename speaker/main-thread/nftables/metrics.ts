@@ -2,12 +2,12 @@
 import { Counter, Gauge, type Registry } from "@prometheus-io/client";
 import type { DrainingVip } from "../../../lib/status/speaker-status.ts";
 
-export interface DrainingFigures {
+export interface DrainingMetricsSource {
   draining(): readonly DrainingVip[];
   forwardedPackets(): Promise<number>;
 }
 
-export function registerDrainingMetrics(registry: Registry, figures: DrainingFigures): void {
+export function registerDrainingMetrics(registry: Registry, figures: DrainingMetricsSource): void {
   registry.registerMetric(
     new Gauge({
       name: "herald_draining",

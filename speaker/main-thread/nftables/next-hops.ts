@@ -46,7 +46,7 @@ export function nextHopsTo(
 }
 
 /** The name of an interface that probably has clients of a VIP, but has no next hop. */
-export function withoutNextHop(
+export function interfaceWithoutNextHop(
   { interfaces, match }: SelectedInterfaces,
   nextHops: ReadonlyMap<string, string>,
 ): string | undefined {

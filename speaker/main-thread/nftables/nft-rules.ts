@@ -27,24 +27,24 @@ import { describeInterfaces, selectInterfaces } from "../../election/vip/interfa
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { serviceOf } from "../status/writers/leader-statuses.ts";
 import { FormerLeaders } from "./former-leaders.ts";
-import { addressesOf, nextHopsTo, withoutNextHop } from "./next-hops.ts";
+import { addressesOf, nextHopsTo, interfaceWithoutNextHop } from "./next-hops.ts";
 import type { Nftables } from "./nftables.ts";
 import { RuleReconciler } from "./rule-reconciler.ts";
-import { type DrainingMaps, drainingRules, type NextHop, pingRules } from "./rules.ts";
+import { type DrainingMaps, drainingRules, type NextHop, pingRules } from "./rule-scripts.ts";
 
 const FAMILIES = ["IPv4", "IPv6"] as const;
 /**
  * VIPs move in bursts. Changes within this time become one write (milliseconds). Each write
  * contains all VIPs, so the time grows with the number of VIPs.
  */
-const GATHER_MS = { base: 5, perVip: 0.1 } as const;
+const BATCH_MS = { base: 5, perVip: 0.1 } as const;
 /**
  * How long a settled election may take to resume a VIP of this node's previous speaker
  * (milliseconds). If all speakers restart together, the election has to probe the VIP first.
  */
-export const RESUME_MS = 10_000;
+export const RESUME_TIMEOUT_MS = 10_000;
 
-export interface FirewallOptions {
+export interface NftRulesOptions {
   readonly node: string;
   readonly connectionDraining: boolean;
   readonly answerPing: boolean;
@@ -75,8 +75,8 @@ interface Inherited {
   readonly led: readonly string[];
 }
 
-export class Firewall {
-  readonly #options: FirewallOptions;
+export class NftRules {
+  readonly #options: NftRulesOptions;
   readonly #former = new FormerLeaders();
   readonly #members = new Map<string, PeerState>();
   /**
@@ -96,7 +96,7 @@ export class Firewall {
   #own: readonly PeerInterface[] = [];
   /**
    * The VIPs that the previous speaker led. They keep answering ping while the election resumes
-   * them: until they are lost, or until RESUME_MS has passed.
+   * them: until they are lost, or until RESUME_TIMEOUT_MS has passed.
    */
   #ledBefore = new Set<string>();
   #isSettled = false;
@@ -106,7 +106,7 @@ export class Firewall {
   #reported: string | undefined;
   #warnings = new Set<string>();
 
-  constructor(options: FirewallOptions) {
+  constructor(options: NftRulesOptions) {
     this.#options = options;
     const { clock, nftables } = options;
     this.#inherited = readInherited(options);
@@ -163,8 +163,8 @@ export class Firewall {
   /** Call this when a Node or a ServiceL2Status has changed. The rules are updated soon after. */
   changed(): void {
     if (this.#state !== "running") return;
-    const gatherMs = GATHER_MS.base + GATHER_MS.perVip * this.#former.latest.size;
-    this.#timer ??= this.#options.clock.after(gatherMs, () => {
+    const batchMs = BATCH_MS.base + BATCH_MS.perVip * this.#former.latest.size;
+    this.#timer ??= this.#options.clock.after(batchMs, () => {
       this.#timer = undefined;
       this.#reconcile();
     });
@@ -216,7 +216,7 @@ export class Firewall {
   #settle(): void {
     this.#isSettled = true;
     this.#settled.resolve();
-    this.#resumeTimer = this.#options.clock.after(RESUME_MS, () => {
+    this.#resumeTimer = this.#options.clock.after(RESUME_TIMEOUT_MS, () => {
       this.#ledBefore.clear();
       this.changed();
     });
@@ -239,10 +239,10 @@ export class Firewall {
 
   #readStatuses(): void {
     const { node: own, leaders, table } = this.#options;
-    const missedBy = (node: string): number => (this.#members.get(node) === "alive" ? 0 : 1);
+    const penaltyOf = (node: string): number => (this.#members.get(node) === "alive" ? 0 : 1);
     for (const [service, objects] of Map.groupBy(leaders.list(), serviceOf)) {
       const others = objects.map(leaderStatus).filter(({ node }) => node !== own);
-      const leader = leaderAmong(others, missedBy);
+      const leader = leaderAmong(others, penaltyOf);
       if (service === undefined || leader === undefined) continue;
       for (const vip of table.addressesOf(service)) this.#former.reported(vip, leader.node);
     }
@@ -299,7 +299,7 @@ export class Firewall {
     const candidate = table.row(vip)?.candidates.find(({ node }) => node === own);
     if (candidate === undefined) return undefined;
     const selection = selectInterfaces(this.#own, vip, candidate.interfaces ?? "all");
-    return withoutNextHop(selection, this.#nextHopsTo(formerLeader, familyOf(vip)));
+    return interfaceWithoutNextHop(selection, this.#nextHopsTo(formerLeader, familyOf(vip)));
   }
 
   #inUse(feature: NftablesFeature): RuleSet[] {
@@ -352,12 +352,12 @@ export class Firewall {
  * Reads what the previous speaker has left in nftables. This runs while the informers sync, so that
  * it doesn't delay the first write.
  */
-async function readInherited(options: FirewallOptions): Promise<Inherited> {
+async function readInherited(options: NftRulesOptions): Promise<Inherited> {
   const { nftables, connectionDraining, answerPing } = options;
   const names = connectionDraining ? (["latest", "predecessor"] as const) : [];
   const maps = FAMILIES.flatMap((family) =>
     names.map(async (map) => ({ map, hops: await nftables.readMap(family, map) })),
   );
-  const led = answerPing ? FAMILIES.map((family) => nftables.readLed(family)) : [];
+  const led = answerPing ? FAMILIES.map((family) => nftables.readLedVips(family)) : [];
   return { maps: await Promise.all(maps), led: (await Promise.all(led)).flat() };
 }

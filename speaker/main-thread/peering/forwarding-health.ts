@@ -30,7 +30,7 @@ const MESSAGES = {
   Fit: "This node sends its usual routes again",
 } as const;
 
-export interface NodeFitnessOptions {
+export interface ForwardingHealthOptions {
   readonly node: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -46,18 +46,18 @@ export interface NodeFitnessOptions {
   readonly onChange: () => void;
 }
 
-export class NodeFitness {
-  readonly #options: NodeFitnessOptions;
+export class ForwardingHealth {
+  readonly #options: ForwardingHealthOptions;
   #bootEndsAt: Instant = LONG_AGO;
-  /** What `#shouldStepBack` has said when it last stayed the same for READINESS_DELAY_MS. */
-  #hasSteppedBack = false;
+  /** What `#isUnhealthyNow` has said when it last stayed the same for READINESS_DELAY_MS. */
+  #isUnhealthy = false;
   /** While it says something else: when that begins to count. */
   #changesAt: Instant | undefined;
   #reason: BackupReason | undefined;
   #isRunning = false;
   #timer: Timer | undefined;
 
-  constructor(options: NodeFitnessOptions) {
+  constructor(options: ForwardingHealthOptions) {
     this.#options = options;
   }
 
@@ -87,11 +87,11 @@ export class NodeFitness {
     const { node, clock, log, forwarding, advertises, onChange } = this.#options;
     const now = clock.now();
     if (now < this.#bootEndsAt && forwarding.hasKubeProxy()) this.#bootEndsAt = now;
-    this.#debounce(this.#shouldStepBack(), now);
+    this.#debounce(this.#isUnhealthyNow(), now);
 
     let reason: BackupReason | undefined;
     if (now < this.#bootEndsAt) reason = "Booting";
-    else if (this.#hasSteppedBack) reason = "NotReady";
+    else if (this.#isUnhealthy) reason = "NotReady";
 
     this.#timer?.cancel();
     const mayChange = reason !== undefined || this.#isNotReady;
@@ -99,8 +99,8 @@ export class NodeFitness {
 
     if (reason === this.#reason) return;
     this.#reason = reason;
-    const verdict = reason ?? "Fit";
-    if (advertises(node)) log.info("bgpBackupRoutes", { msg: MESSAGES[verdict], reason: verdict });
+    const state = reason ?? "Fit";
+    if (advertises(node)) log.info("bgpBackupRoutes", { msg: MESSAGES[state], reason: state });
     onChange();
   }
 
@@ -109,13 +109,13 @@ export class NodeFitness {
    * route, and after an outage of the control plane, the first Node that recovers doesn't get all
    * traffic.
    */
-  #debounce(shouldStepBack: boolean, now: Instant): void {
-    if (isDue(this.#changesAt, now)) this.#hasSteppedBack = shouldStepBack;
-    if (shouldStepBack === this.#hasSteppedBack) this.#changesAt = undefined;
+  #debounce(isUnhealthyNow: boolean, now: Instant): void {
+    if (isDue(this.#changesAt, now)) this.#isUnhealthy = isUnhealthyNow;
+    if (isUnhealthyNow === this.#isUnhealthy) this.#changesAt = undefined;
     else this.#changesAt ??= now + READINESS_DELAY_MS;
   }
 
-  #shouldStepBack(): boolean {
+  #isUnhealthyNow(): boolean {
     const { node, nodes, advertises, hasStaleRules } = this.#options;
     const canTakeOver = (other: CachedNode): boolean => {
       const { name } = other.metadata;
@@ -123,7 +123,7 @@ export class NodeFitness {
     };
     if (!this.#isNotReady || !hasStaleRules(node)) return false;
     // If the others fail later, they step back too. Returning would only cause another rehash.
-    return this.#hasSteppedBack || nodes.list().some(canTakeOver);
+    return this.#isUnhealthy || nodes.list().some(canTakeOver);
   }
 
   get #isNotReady(): boolean {

@@ -7,10 +7,10 @@ import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import { infoOf, addressesOf, macOf } from "../../election/context-fake.ts";
 import { serviceStatus } from "../status/writers/status-objects.ts";
-import { Firewall, RESUME_MS } from "./firewall.ts";
+import { NftRules, RESUME_TIMEOUT_MS } from "./nft-rules.ts";
 import { FakeNftables } from "./nftables-fake.ts";
 import { REWRITE_MS } from "./rule-reconciler.ts";
-import { ELEMENT_LIFETIME_SECONDS } from "./rules.ts";
+import { ELEMENT_LIFETIME_SECONDS } from "./rule-scripts.ts";
 
 const VIP = "10.0.0.100";
 const ADDRESSES = { a: "10.0.0.1", b: "10.0.0.2", c: "10.0.0.3", remote: "10.9.0.1" };
@@ -29,11 +29,11 @@ const ETH1 = {
 };
 
 /** The speaker of node c. */
-class FirewallFixture {
+class NftRulesFixture {
   readonly clock = new FakeClock();
   readonly table = new AddressTable();
   readonly nftables: FakeNftables;
-  readonly firewall: Firewall;
+  readonly nftRules: NftRules;
   readonly nodes: Node[] = Object.entries(ADDRESSES).map(([name, address]) => ({
     metadata: { name },
     status: {
@@ -52,7 +52,7 @@ class FirewallFixture {
     this.nftables = nftables;
     const candidates = [{ node: "c", score: 0 }];
     this.table.apply([["default/web", { kind: "announce", addresses: [VIP], candidates }]]);
-    this.firewall = new Firewall({
+    this.nftRules = new NftRules({
       node: "c",
       connectionDraining: true,
       answerPing: true,
@@ -68,9 +68,9 @@ class FirewallFixture {
       hasKubeProxy: () => this.hasKubeProxy,
       report: (status) => (this.status = status),
     });
-    this.firewall.onThreadMessage({ kind: "started", interfaces: [ETH0] });
-    this.firewall.onThreadMessage({ kind: "tableApplied" });
-    if (isSettled) this.firewall.onThreadMessage({ kind: "settled" });
+    this.nftRules.onThreadMessage({ kind: "started", interfaces: [ETH0] });
+    this.nftRules.onThreadMessage({ kind: "tableApplied" });
+    if (isSettled) this.nftRules.onThreadMessage({ kind: "settled" });
   }
 
   /** The speaker of node a publishes eth0, and eth1 with these addresses. */
@@ -85,7 +85,7 @@ class FirewallFixture {
   }
 
   async onThreadMessage(message: FromPacketThread): Promise<void> {
-    this.firewall.onThreadMessage(message);
+    this.nftRules.onThreadMessage(message);
     await this.clock.advance(100);
   }
 
@@ -101,7 +101,7 @@ class FirewallFixture {
       const { labels, status } = serviceStatus(node, "default/web", { since });
       return { metadata: { name: node, labels }, status };
     });
-    this.firewall.changed();
+    this.nftRules.changed();
     await this.clock.advance(100);
   }
 
@@ -120,7 +120,7 @@ class FirewallFixture {
 
 describe("connection draining", () => {
   test("has the rule in place before the VIP arrives", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.leadersAre("a");
     expect(await fixture.nextHops()).toEqual([ADDRESSES.a, undefined]);
     expect(fixture.status.draining).toEqual([]);
@@ -132,19 +132,19 @@ describe("connection draining", () => {
   });
 
   test("believes the election, and not a status that is late", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.leadersAre("a");
     await fixture.lead("b");
     expect(await fixture.nextHops()).toEqual([ADDRESSES.b, ADDRESSES.b]);
   });
 
   test("remembers its predecessor after the VIP has moved on, and after a restart", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.lead("a");
     await fixture.onThreadMessage({ kind: "lost", address: VIP, reason: "HandedOver" });
     await fixture.leadersAre("b", "c");
-    fixture.firewall.stop();
-    const next = new FirewallFixture(fixture.nftables);
+    fixture.nftRules.stop();
+    const next = new NftRulesFixture(fixture.nftables);
     const written = fixture.nftables.scripts.length;
     await next.leadersAre();
     expect(next.nftables.scripts.length).toBeGreaterThan(written);
@@ -152,7 +152,7 @@ describe("connection draining", () => {
   });
 
   test("forgets a node that is down for good, but not one whose speaker is away", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.lead("a");
     await fixture.onThreadMessage({ kind: "member", node: "a", state: "away", before: "alive" });
     expect(await fixture.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
@@ -162,7 +162,7 @@ describe("connection draining", () => {
   });
 
   test("forgets a Node that isn't ready, unless its speaker is alive", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.lead("a");
     await fixture.onThreadMessage({ kind: "member", node: "a", state: "alive", before: undefined });
     Object.assign(fixture.nodes[0]?.status ?? {}, {
@@ -175,7 +175,7 @@ describe("connection draining", () => {
   });
 
   test("forgets a VIP that is gone", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.leadersAre("a");
     fixture.table.apply([["default/web", undefined]]);
     await fixture.onThreadMessage({ kind: "tableApplied" });
@@ -183,7 +183,7 @@ describe("connection draining", () => {
   });
 
   test("doesn't forward through a router, and says so", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.lead("remote");
     expect(await fixture.nextHops()).toEqual([undefined, undefined]);
     expect(fixture.status).toMatchObject({
@@ -195,15 +195,15 @@ describe("connection draining", () => {
   });
 
   test("forwards a packet in the network that it came from, also after a restart", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.onThreadMessage({ kind: "interfaces", interfaces: [ETH0, ETH1] });
     await fixture.publish("10.1.0.1/24");
     await fixture.lead("a");
     const elements = `${VIP} . 2 timeout 120s : 10.0.0.1,\n${VIP} . 3 timeout 120s : 10.1.0.1`;
     expect(fixture.nftables.elementsOf("IPv4", "latest")).toBe(elements);
 
-    fixture.firewall.stop();
-    const next = new FirewallFixture(fixture.nftables, { isSettled: false });
+    fixture.nftRules.stop();
+    const next = new NftRulesFixture(fixture.nftables, { isSettled: false });
     await next.onThreadMessage({ kind: "interfaces", interfaces: [ETH0, ETH1] });
     expect(next.nftables.elementsOf("IPv4", "latest")).toBe(elements);
     await next.publish("10.1.0.1/24");
@@ -217,7 +217,7 @@ describe("connection draining", () => {
     ["both nodes have the same address there", "10.1.0.100", ETH1, ["10.1.0.3/24"]],
     ["it's a VLAN without addresses", "192.0.2.1", { ...ETH1, addresses: [] }, []],
   ])("doesn't forward from the VIP's network, and says so, if %s", async (_, vip, eth1, cidrs) => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     const candidates = [{ node: "c", score: 0 }];
     fixture.table.apply([["default/web", { kind: "announce", addresses: [vip], candidates }]]);
     await fixture.onThreadMessage({ kind: "interfaces", interfaces: [ETH0, eth1] });
@@ -233,7 +233,7 @@ describe("connection draining", () => {
   });
 
   test("reports a node without kube-proxy until it has one", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     fixture.hasKubeProxy = false;
     await fixture.lead("a");
     expect(fixture.status.firewallProblems).toMatchObject([{ reason: "NoKubeProxy" }]);
@@ -243,7 +243,7 @@ describe("connection draining", () => {
   });
 
   test("warns once about a missing module, answers ping anyway, and recovers", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     fixture.nftables.unsupported = "dup";
     await fixture.lead("a");
     await fixture.clock.advance(3 * REWRITE_MS);
@@ -259,13 +259,13 @@ describe("connection draining", () => {
   });
 
   test("renews the elements of the families in use until it stops", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.lead("a");
     fixture.nftables.scripts.length = 0;
     await fixture.clock.advance((ELEMENT_LIFETIME_SECONDS * 1000) / 2);
     expect(await fixture.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
     expect(fixture.nftables.scripts.join("")).not.toContain("ip6");
-    fixture.firewall.stop();
+    fixture.nftRules.stop();
     expect(fixture.clock.timers).toBe(0);
   });
 });
@@ -274,11 +274,11 @@ describe("ping", () => {
   test.each([true, false])(
     "continues during a restart. The VIP is resumed: %s",
     async (resumes) => {
-      const fixture = new FirewallFixture();
+      const fixture = new NftRulesFixture();
       await fixture.lead();
-      fixture.firewall.stop();
+      fixture.nftRules.stop();
       const written = fixture.nftables.scripts.length;
-      const next = new FirewallFixture(fixture.nftables, { isSettled: false });
+      const next = new NftRulesFixture(fixture.nftables, { isSettled: false });
       await next.clock.advance(1_000);
       await next.onThreadMessage({ kind: "settled" });
       await next.clock.advance(1_000);
@@ -286,13 +286,13 @@ describe("ping", () => {
       const scripts = next.nftables.scripts.slice(written).filter((each) => each.includes("@led"));
       expect(scripts.length).toBeGreaterThan(0);
       expect(scripts.filter((script) => !script.includes(VIP))).toEqual([]);
-      await next.clock.advance(RESUME_MS);
+      await next.clock.advance(RESUME_TIMEOUT_MS);
       expect(next.answersPing).toBe(resumes);
     },
   );
 
   test("is answered only while this node leads", async () => {
-    const fixture = new FirewallFixture();
+    const fixture = new NftRulesFixture();
     await fixture.leadersAre("a");
     expect(fixture.answersPing).toBe(false);
     await fixture.lead("a");

@@ -29,7 +29,7 @@ const LEAD_REASONS: readonly LeadReason[] = [
  */
 const MAX_MEMBERS = 5_000;
 
-export class EventLog {
+export class ThreadMessageLog {
   readonly #log: Logger;
   readonly #states = new Map<string, MemberState>();
   readonly #deaths: Counter;
