@@ -1,6 +1,7 @@
 /**
- * `HERALD_SITUATIONS` selects other situations than those of `make test-e2e`: `all`, or those with
- * `cut-limits`. `HERALD_ROUNDS` sets how often each one runs.
+ * Runs the situations against Herald, and checks what the client and `doctor` see.
+ * `HERALD_SITUATIONS` selects which: `e2e` (the default), `soak` for the others that have a limit
+ * on cut connections, or `all`. `HERALD_ROUNDS` sets how often each one runs.
  */
 import assert from "node:assert/strict";
 import { test } from "vitest";
@@ -10,9 +11,12 @@ import { describeOnTestbed } from "./fixture/describe-on-testbed.ts";
 import { expectRecovered, runSituation, type Situation } from "./situation.ts";
 import { NODES, SITUATIONS } from "./situations.ts";
 
-/** Twice the longest wait that Herald allows itself: the hold during an announced restart. */
+/** The time that Herald gets to serve the client again: twice its longest wait, the restart timeout. */
 const BUDGET_MS = 40_000;
-/** The benchmark runs all situations. test/lab/leadership/ and harmless events test these. */
+/**
+ * The layer 2 situations that `make test-e2e` leaves out, because the tests in test/lab/leadership/
+ * and those of harmless events cause the same faults.
+ */
 const TESTED_ELSEWHERE = [
   "power-loss",
   "pod-power-loss",
@@ -24,16 +28,21 @@ const TESTED_ELSEWHERE = [
   "clean-stop",
   "upgrade",
 ];
-/** A reboot starts with a power loss. test/lab/bgp/ has tests of BFD, restarts, and upgrades. */
-const TESTED_WITH_BGP = ["bgp-reboot", "bgp-stopped-agent"];
+/**
+ * The BGP situations of `make test-e2e`: two faults of a node, a reset by the router, and a reset
+ * by Herald. test/lab/bgp/ has further tests of BFD, restarts, and upgrades.
+ */
+const TESTED_WITH_BGP = ["bgp-reboot", "bgp-stopped-agent", "bgp-resets", "bgp-hold-time"];
 const ALL = [...SITUATIONS, ...BGP_SITUATIONS];
+const IN_E2E = [
+  ...SITUATIONS.filter(({ name }) => !TESTED_ELSEWHERE.includes(name)),
+  ...BGP_SITUATIONS.filter(({ name }) => TESTED_WITH_BGP.includes(name)),
+];
+const WITH_CUT_LIMIT = ALL.filter((each) => limitsCuts(each, each.services?.mode ?? "layer2"));
 const SELECTIONS: Readonly<Record<string, readonly Situation[]>> = {
-  e2e: [
-    ...SITUATIONS.filter(({ name }) => !TESTED_ELSEWHERE.includes(name)),
-    ...BGP_SITUATIONS.filter(({ name }) => TESTED_WITH_BGP.includes(name)),
-  ],
+  e2e: IN_E2E,
+  soak: WITH_CUT_LIMIT.filter((each) => !IN_E2E.includes(each)),
   all: ALL,
-  "cut-limits": ALL.filter((each) => limitsCuts(each, each.services?.mode ?? "layer2")),
 };
 const TESTED =
   SELECTIONS[process.env["HERALD_SITUATIONS"] ?? "e2e"] ??

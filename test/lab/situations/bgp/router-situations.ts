@@ -44,20 +44,20 @@ const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-resets",
     title: "BGP: FRR resets its sessions three times",
-    mayCut: "a tenth",
+    mayCut: "a fifth",
     fault: (_fixture, frr) => repeat(() => frr.run("clear bgp *")),
   },
   {
     name: "bgp-resets-static",
     title: "BGP: FRR resets the sessions of its static neighbors three times",
-    mayCut: "a tenth",
+    mayCut: "a fifth",
     router: frrWithStaticNeighbors,
     fault: (_fixture, frr) => repeat(() => frr.run("clear bgp *")),
   },
   {
     name: "bgp-resets-bird",
     title: "BGP: BIRD resets its sessions three times",
-    mayCut: "a tenth",
+    mayCut: "a fifth",
     router: birdOf,
     fault: (_fixture, bird) => repeat(() => bird.run('restart "node*"')),
   },
@@ -124,7 +124,7 @@ const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-router-setting",
     title: "BGP: a new setting of FRR resets its neighbors",
-    mayCut: "a tenth",
+    mayCut: "a fifth",
     router: frrWithStaticNeighbors,
     fault: (_fixture, frr) => configureNeighbors(frr, "neighbor nodes ebgp-multihop 2"),
   },
@@ -142,7 +142,7 @@ const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-hold-time",
     title: "BGP: you set `holdTime: 9s`",
-    mayCut: "a tenth",
+    mayCut: "a fifth",
     async fault(fixture, frr) {
       await editPeer(fixture, { holdTime: "9s" });
       await eventually(
