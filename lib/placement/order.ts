@@ -27,7 +27,7 @@ export interface OrderOptions {
   rankOf(node: string): number;
 }
 
-/** Compares two nodes for a VIP. Negative if `a` has the higher priority, and 0 for the same node. */
+/** Compares two nodes for a VIP. Negative if `a` has the higher priority. 0 for the same node. */
 export function comparePriorities(a: Priority, b: Priority, options: OrderOptions): number {
   return (
     compareSuitability(a, b) ||

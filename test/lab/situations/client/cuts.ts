@@ -25,7 +25,7 @@ export interface CutRule {
     | { readonly through: readonly string[] };
 }
 
-/** Says which connections broke that must not. Undefined if there are none. */
+/** Describes the broken connections that exceed the limit. Undefined if the limit was met. */
 export type CutCheck = (cuts: readonly Attempt[]) => string | undefined;
 
 /** Whether the rule forbids any cuts in this mode. */
@@ -33,7 +33,10 @@ export function limitsCuts(rule: CutRule, mode: Mode): boolean {
   return rule.mayCut !== "all" && !(mode === "bgp" && namesNodes(rule));
 }
 
-/** Call it before the fault. */
+/**
+ * Creates the check of a situation's limit. Call it before the fault, because it records which node
+ * leads each VIP.
+ */
 export async function startCutCheck(fixture: SituationFixture, rule: CutRule): Promise<CutCheck> {
   if (!limitsCuts(rule, fixture.mode)) return () => undefined;
 
