@@ -15,22 +15,32 @@ import { HANDOVER_MS } from "../election/timing.ts";
 import type { ClientConnection } from "../linux/probes/forwarding-probe.ts";
 import { type Instant, isDue } from "../state-machine/machine.ts";
 
-/** Time between two forwarding probes of the addresses that wait. */
+/**
+ * Time between two forwarding probes of an address that waits. A longer time delays the
+ * announcement after kube-proxy has written its rule, and a shorter one costs more CPU time.
+ */
 export const PROBE_INTERVAL_MS = 20;
-/** After this time, the address is announced anyway. */
+/**
+ * The longest time that an address waits for kube-proxy's rule. The node then announces it anyway.
+ * It equals the time limit of a handover, in which the successor waits for the same rule.
+ */
 export const MAX_FORWARDING_WAIT_MS = HANDOVER_MS;
 /**
- * kube-proxy writes the rules of many Services at once. So after this many failed probes, the
- * remaining addresses would probably fail too, and wait for the next round.
+ * The number of failed probes that ends a batch of probes. kube-proxy writes the rules of many
+ * Services at once, so the remaining addresses would probably fail too. They are probed first in
+ * the next batch.
  */
 const MAX_FAILED_PROBES = 8;
 /**
- * After this many timeouts in a row, addresses no longer wait. Such timeouts happen on a node with
- * the leftover rules of a removed kube-proxy. Addresses that wait at the same time count as one
- * timeout.
+ * The number of timeouts in a row after which addresses no longer wait. Such timeouts happen on a
+ * node with the leftover rules of a removed kube-proxy. Addresses that wait at the same time count
+ * as one timeout.
  */
 const MAX_TIMEOUTS = 2;
-/** Addresses for documentation, which no client has (RFC 5737, RFC 3849). */
+/**
+ * The source address of a probe if the Service admits all clients. These addresses are reserved for
+ * documentation (RFC 5737, RFC 3849), so no real client has them.
+ */
 const ANY_CLIENT = { IPv4: "192.0.2.1", IPv6: "2001:db8::1" } as const;
 
 const CHECK_KUBE_PROXY = "Check kube-proxy on this node, unless you have replaced it";
@@ -39,24 +49,29 @@ const STOPS_WAITING =
   "If you have replaced kube-proxy, for example with Cilium, you don't need to do anything. " +
   "Otherwise, check kube-proxy on this node";
 
+/** The access to the kernel that `ForwardingWait` needs. Tests pass a fake. */
 export interface ForwardingWaitSystem {
-  /** Whether this node forwards such a connection. False if the probe can't find out. */
+  /**
+   * Runs the forwarding probe: whether kube-proxy's rules on this node would forward a client's
+   * connection. False if the probe can't find out.
+   */
   isForwarded(connection: ClientConnection): boolean;
 }
 
-/** The cluster IP and the port of the Service `kubernetes`. */
+/** The cluster IP and the port of the Service `kubernetes`, which leads to the API server. */
 export interface ApiService {
   readonly address: string;
   readonly port: number;
 }
 
-/** An address whose wait is over. */
+/** An address that can be announced now, because kube-proxy has its rule or the wait timed out. */
 export interface FinishedWait {
   readonly address: string;
-  /** For the log, if the wait timed out. */
+  /** The warning to log if the wait timed out. */
   readonly warning?: string;
 }
 
+/** An address for which kube-proxy has no rule yet. */
 interface Probed {
   readonly connection: ClientConnection;
   readonly until: Instant;
@@ -64,14 +79,21 @@ interface Probed {
   readonly timeoutsBefore: number;
 }
 
+/**
+ * Delays the announcement of addresses until kube-proxy forwards their traffic. It has no timer of
+ * its own: call `timeout` at the time that `nextTimeout` returns.
+ */
 export class ForwardingWait {
   /**
-   * Every cluster has this Service. If the probe fails for it, there is no kube-proxy here, and
-   * nothing to wait for.
+   * The Service `kubernetes`, once it's known. Every cluster has that Service, so if the probe
+   * fails for it, this node has no kube-proxy, and there is nothing to wait for.
    */
   apiService: ApiService | undefined;
   readonly #system: ForwardingWaitSystem;
-  /** Includes addresses that don't wait. Their probes show whether waiting would help again. */
+  /**
+   * The addresses that are being probed. After `MAX_TIMEOUTS`, addresses are announced at once but
+   * are still probed, because a new rule shows that waiting would help again.
+   */
   readonly #probed = new Map<string, Probed>();
   #probeAt: Instant | undefined;
   /** Timeouts since kube-proxy was last seen to add a rule. */
@@ -81,7 +103,11 @@ export class ForwardingWait {
     this.#system = system;
   }
 
-  /** This node has taken the address. Ask `isWaiting` afterwards whether the address must wait. */
+  /**
+   * Starts to probe an address that this node has just taken, unless its traffic is already
+   * forwarded or the node has no kube-proxy. `isWaiting` then says whether to delay the
+   * announcement.
+   */
   begin(address: string, sample: ClientSample, now: Instant): void {
     const connection = connectionTo(address, sample);
     if (this.#system.isForwarded(connection) || !this.hasKubeProxy()) return;
@@ -90,17 +116,18 @@ export class ForwardingWait {
     this.#probeAt ??= now + PROBE_INTERVAL_MS;
   }
 
+  /** Whether the announcement of the address must still wait for kube-proxy. */
   isWaiting(address: string): boolean {
     const probed = this.#probed.get(address);
     return probed !== undefined && probed.timeoutsBefore < MAX_TIMEOUTS;
   }
 
-  /** This node has lost the address. */
+  /** Stops probing an address that this node has lost. */
   end(address: string): void {
     this.#probed.delete(address);
   }
 
-  /** Probes again, and returns the addresses whose wait is over. */
+  /** Runs the next probes if they are due, and returns the addresses whose wait is over. */
   timeout(now: Instant): FinishedWait[] {
     if (!isDue(this.#probeAt, now)) return [];
     const forwarded = this.#probeBatch();
@@ -118,15 +145,16 @@ export class ForwardingWait {
     return finished;
   }
 
+  /** When the next probes are due. Undefined if no address is being probed. */
   nextTimeout(): Instant | undefined {
     return this.#probeAt;
   }
 
-  /** Returns the addresses that this node has begun to forward. */
+  /** Probes one batch of addresses, and returns those that this node has begun to forward. */
   #probeBatch(): Set<string> {
     const forwarded = new Set<string>();
     let failures = 0;
-    // A copy, because the loop moves entries to the end.
+    // Iterate over a copy, because the loop moves entries to the end of the map.
     const all = [...this.#probed];
     for (const [address, probed] of all) {
       if (failures === MAX_FAILED_PROBES) break;
@@ -135,7 +163,7 @@ export class ForwardingWait {
         continue;
       }
       failures += 1;
-      // Move the address to the end, so that the next round probes the other addresses first.
+      // Move the address to the end, so that the next batch probes the other addresses first.
       this.#probed.delete(address);
       this.#probed.set(address, probed);
     }

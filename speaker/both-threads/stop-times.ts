@@ -3,14 +3,14 @@
  * speaker after the `terminationGracePeriodSeconds` of its pod.
  */
 export const STOP_STEPS_MS = {
-  /** The API server says whether another speaker follows on this node. */
+  /** The speaker reads its own Pod, to find out whether another speaker follows on this node. */
   podLookup: 1_000,
   /**
    * BFD outlasts the BGP connections by this time. If BFD ended first, a router would delete the
    * routes that it should keep during a graceful restart.
    */
   bfd: 100,
-  /** The packet thread hands over its addresses and leaves. */
+  /** The packet thread hands its VIPs over, and tells the other speakers that it leaves. */
   leave: 1_800,
   /** The packet thread ends. */
   thread: 200,
@@ -20,4 +20,5 @@ export const STOP_STEPS_MS = {
   close: 200,
 } as const;
 
+/** The time limit of the whole graceful shutdown. The process exits with an error after it. */
 export const STOP_MS = Object.values(STOP_STEPS_MS).reduce((sum, ms) => sum + ms, 0);

@@ -1,7 +1,7 @@
 /**
- * Sends the table from the main thread to the packet thread, in slices that are small enough to
- * read between two packets. If the thread is behind, changes are merged, so at most one row per
- * address waits.
+ * Sends the address table (the VIPs and their candidates) from the main thread to the packet
+ * thread, in slices that are small enough to read between two packets. If the packet thread is
+ * behind, changes are merged, so the queue has at most one row per address.
  */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
@@ -9,20 +9,30 @@ import type { ToPacketThread } from "./thread-protocol.ts";
 
 type TableChange = Extract<ToPacketThread, { readonly kind: "table" }>;
 
-/** A part of a change. After the last one, the thread has the whole table. */
+/**
+ * One message with a part of a table change. After a slice with `isLast`, the packet thread has all
+ * changes so far.
+ */
 export interface TableSlice extends Omit<TableChange, "kind"> {
   readonly kind: "slice";
   readonly isLast: boolean;
 }
 
-/** What the packet thread's port carries. */
+/** A message on the port to the packet thread, where changes of the table travel as slices. */
 export type PacketThreadMessage = TableSlice | Exclude<ToPacketThread, { readonly kind: "table" }>;
 
-/** Rows in a slice. The thread reads one in well under a millisecond. */
+/**
+ * The most rows in a slice. The packet thread reads that many in well under a millisecond, so that
+ * a large table doesn't delay ARP replies.
+ */
 export const MAX_ROWS_PER_SLICE = 128;
-/** Most slices that are sent and not read yet. */
+/**
+ * The most slices that may be sent but not yet read. Further changes wait in the queue, where they
+ * can be merged, instead of piling up in the port.
+ */
 export const MAX_SLICES_IN_FLIGHT = 8;
 
+/** The changes of the address table that the main thread hasn't sent to the packet thread yet. */
 export class TableQueue {
   /** What is still to be sent: a row, or undefined for a removal. Sent in order of insertion. */
   readonly #waiting = new Map<string, AddressRow | undefined>();
@@ -33,6 +43,7 @@ export class TableQueue {
   #hasUnsent = false;
   #inFlight = 0;
 
+  /** Queues a change. It replaces the queued changes of the same addresses. */
   push({ upsert, remove }: TableChange): void {
     this.#hasUnsent = true;
     for (const address of remove) this.#put(address, undefined);
@@ -55,13 +66,13 @@ export class TableQueue {
     return { kind: "slice", upsert, remove, isLast: !this.#hasUnsent };
   }
 
-  /** The thread has read a slice. */
+  /** Records that the packet thread has read a slice, so that another one may be sent. */
   acknowledge(): void {
     this.#inFlight -= 1;
   }
 
   #put(address: string, row: AddressRow | undefined): void {
-    // Deleted first, so that the newest state also moves to the end of the queue.
+    // Delete the entry first, so that the newest state also moves to the end of the queue.
     this.#waiting.delete(address);
     this.#waiting.set(address, row);
   }

@@ -4,12 +4,13 @@ import type { MessagePort } from "node:worker_threads";
 import type { MembershipSettings } from "../settings/membership-settings.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
 
-/** What the thread gets when it starts. */
+/** The `workerData` of the packet thread: its settings, and its channels to the main thread. */
 export interface PacketThreadData {
   readonly node: string;
   readonly membership: MembershipSettings;
   readonly excludeInterfaces: readonly string[];
   readonly connectionDraining: boolean;
+  /** Shared memory in which the packet thread shows that its loop still runs. */
   readonly heartbeat: SharedArrayBuffer;
   /** Messages to the packet thread. */
   readonly inbox: MessagePort;
@@ -17,5 +18,8 @@ export interface PacketThreadData {
   readonly outbox: MessagePort;
 }
 
-/** What the thread sends back: messages, and requests for the next slice of the table. */
+/**
+ * What the packet thread sends to the main thread: its messages, and an acknowledgment for each
+ * slice (part) of the address table that it has read.
+ */
 export type PacketThreadOutput = FromPacketThread | { readonly kind: "sliceRead" };

@@ -31,28 +31,29 @@ type ForwardedKind =
   | "member"
   | "memberInfo";
 
+/** A message from the main thread to the packet thread. */
 export type ToPacketThread =
-  /** A change of the table. */
+  /** A change of the address table: new or changed rows, and the addresses of removed rows. */
   | {
       readonly kind: "table";
       readonly upsert: readonly AddressRow[];
       readonly remove: readonly string[];
     }
   /**
-   * Data for the election. Each message replaces the previous one of its kind. After `stop`, the
-   * thread answers `stopped` and ends.
+   * What the election needs to know about the cluster. Each message replaces the previous one of
+   * its kind. After `stop`, the packet thread answers `stopped` and ends.
    */
   | Extract<ElectionInput, { kind: PassedKind }>
   /** The default gateways of this node, best first. Their answers show that the network works. */
   | { readonly kind: "gateways"; readonly gateways: readonly GatewayRoute[] }
-  /** For the forwarding probe. */
+  /** The Service `kubernetes`. A rule for it shows that this node has kube-proxy. */
   | { readonly kind: "apiService"; readonly service: ApiService }
   /** All routers to watch with BFD from now on. */
   | { readonly kind: "bfdPeers"; readonly peers: readonly BfdPeer[] }
   /** Requests a `counters` message. */
   | { readonly kind: "collect" };
 
-/** Counters of an address since the thread started. */
+/** The ARP and NDP packets for one VIP, counted since the packet thread started. */
 export interface AddressCounters {
   readonly address: string;
   readonly requestsReceived: number;
@@ -60,6 +61,7 @@ export interface AddressCounters {
   readonly gratuitousSent: number;
 }
 
+/** A message from the packet thread to the main thread. */
 export type FromPacketThread =
   | { readonly kind: "started"; readonly interfaces: readonly NetworkInterface[] }
   /** This node now announces the address. `interfaces` are those on which it answers. */
@@ -79,7 +81,7 @@ export type FromPacketThread =
    */
   | { readonly kind: "bfd"; readonly session: BfdReport; readonly isFailure: boolean }
   | { readonly kind: "interfaces"; readonly interfaces: readonly NetworkInterface[] }
-  /** The thread has read all changes of the table that were sent. */
+  /** The packet thread has applied all changes of the address table that were sent so far. */
   | { readonly kind: "tableApplied" }
   | {
       readonly kind: "counters";

@@ -6,9 +6,13 @@ import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { DefaultGateway } from "../linux/network/routes.ts";
 import { SysError } from "../linux/sys-error.ts";
 
-/** Time between two reads (milliseconds). */
+/**
+ * Time between two reads of the routing table. With a longer time, the election uses a former
+ * gateway for longer. A shorter one costs CPU time on nodes with many routes.
+ */
 const READ_MS = 5_000;
 
+/** Polls the node's default gateways, and sends the list whenever it changes. */
 export class GatewayReader {
   readonly #clock: Clock;
   readonly #read: () => readonly DefaultGateway[];
@@ -16,7 +20,10 @@ export class GatewayReader {
   #sent = "[]";
   #timer: Timer | undefined;
 
-  /** @param read returns the gateways. If it throws a SysError, the last known gateways stay */
+  /**
+   * @param read returns the default gateways. If it throws a SysError, nothing is sent, so the last
+   *   known gateways stay in use.
+   */
   constructor(
     clock: Clock,
     read: () => readonly DefaultGateway[],
@@ -27,6 +34,7 @@ export class GatewayReader {
     this.#send = send;
   }
 
+  /** Reads the gateways now, and then every `READ_MS` until `stop`. */
   start(): void {
     this.#timer = this.#clock.after(READ_MS, () => this.start());
     try {

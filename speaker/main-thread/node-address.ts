@@ -6,22 +6,27 @@ import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 
 /**
- * Time between two checks (milliseconds). The address counts as lost if two checks in a row miss
- * it.
+ * Time between two checks of the node's IP address. The address counts as lost if two checks in a
+ * row miss it, so a shorter time would warn about short losses of the link.
  */
 export const CHECK_MS = 15_000;
 
+/** The dependencies of `NodeAddressWatcher`. */
 export interface NodeAddressOptions {
   readonly clock: Clock;
   readonly log: Pick<Logger, "warn">;
   /** The address of the election's socket. All addresses are canonical text. */
   readonly bindAddress: string;
-  /** The address at which the other speakers look for this one. */
+  /** The IP address of this speaker's Pod, to which the other speakers send their messages. */
   readonly podAddress: () => string | undefined;
   /** Whether an interface with a carrier has the address. */
   readonly hasAddress: (address: string) => boolean;
 }
 
+/**
+ * Warns if the node has lost the address of the election's socket, and tells the liveness probe
+ * when a restart would give the speaker the new address.
+ */
 export class NodeAddressWatcher {
   readonly #options: NodeAddressOptions;
   /**
@@ -36,6 +41,7 @@ export class NodeAddressWatcher {
     this.#options = options;
   }
 
+  /** Checks the address now, and then every `CHECK_MS` until `stop`. */
   start(): void {
     const { clock, log, bindAddress, hasAddress } = this.#options;
     this.#timer = clock.after(CHECK_MS, () => this.start());
@@ -60,8 +66,9 @@ export class NodeAddressWatcher {
   }
 
   /**
-   * Why the speaker needs a restart, or undefined. There is no reason until Kubernetes knows the
-   * new address. Before that, a new speaker couldn't start, while this one still serves clients.
+   * Why the speaker needs a restart, or undefined if it doesn't. It needs one only when Kubernetes
+   * knows the node's new address. Before that, a new speaker couldn't start, while the running one
+   * still serves clients.
    */
   whyRestart(): string | undefined {
     const address = this.#newAddress();

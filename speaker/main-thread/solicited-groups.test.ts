@@ -106,7 +106,7 @@ test("joins again on an interface that was removed and added in one update", asy
   expect(await members()).toEqual(["2 ff02::1:ff00:1"]);
 });
 
-test("works a batch at a time, so that others have their turn", async () => {
+test("joins one batch at a time, so that other work can run in between", async () => {
   const batches: number[] = [];
   const counting = {
     after: (ms: number, callback: () => void) =>

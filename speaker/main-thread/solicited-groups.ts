@@ -23,20 +23,21 @@ import type { GroupMembership, MulticastGroups } from "../linux/sockets/multicas
 import { SysError } from "../linux/sys-error.ts";
 import { solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
 
+/** The dependencies of `SolicitedGroups`. */
 export interface SolicitedGroupsOptions {
   readonly clock: Pick<Clock, "after">;
   readonly log: Pick<Logger, "warn">;
   readonly groups: MulticastGroups;
 }
 
-/** Groups joined or left in one batch, before other work can run. */
+/** The most groups that are joined or left in one batch, before other work can run. */
 export const GROUPS_PER_BATCH = 64;
 /**
- * Most memberships of this node, counted for each interface. Further addresses are still announced
- * and answered if the network delivers the solicitations.
+ * The most multicast memberships of this node. A group counts once for each interface. Further
+ * addresses are still announced, and answered if the network delivers the solicitations.
  */
 export const MAX_MEMBERSHIPS = 32_768;
-/** Time before failed attempts are repeated. */
+/** The time until the speaker tries again to join the groups that it couldn't join. */
 export const RETRY_AFTER_MS = 5_000;
 
 interface Membership extends GroupMembership {
@@ -44,16 +45,17 @@ interface Membership extends GroupMembership {
   readonly key: string;
 }
 
-/** The group of an address. */
+/** The solicited-node multicast group of an IPv6 VIP. */
 interface NeededGroup {
   readonly group: IpAddress;
   /** The group as canonical text. */
   readonly text: string;
 }
 
+/** Keeps this node's interfaces in the solicited-node multicast groups of all IPv6 VIPs. */
 export class SolicitedGroups {
   readonly #options: SolicitedGroupsOptions;
-  /** By address. */
+  /** The group of each IPv6 VIP in the address table, by VIP. */
   readonly #needed = new Map<string, NeededGroup>();
   /** The interfaces that carry IPv6. Only they can join a group. */
   #carrying: readonly NetworkInterface[] = [];
@@ -69,6 +71,7 @@ export class SolicitedGroups {
     this.#options = options;
   }
 
+  /** Tracks the address table and the interfaces. Pass it the messages of both directions. */
   onThreadMessage(message: FromPacketThread | ToPacketThread): void {
     if (message.kind === "table") {
       const rows = message.upsert.filter(({ address }) => isIpv6(address));

@@ -264,7 +264,7 @@ describe("Speaker", () => {
 
   test("logs no error if a Service is deleted together with its addresses", async () => {
     const { api, clock } = await started();
-    // After this change, the table waits for more, so it still has svc1 when the pool is checked.
+    // This change starts a batch, so the address table still has svc1 when the pool is checked.
     addService(api, "svc2", "172.20.255.210");
     await clock.advance(1);
     api.remove(services, { namespace: "default", name: "svc1" });

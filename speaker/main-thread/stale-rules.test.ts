@@ -10,11 +10,11 @@ interface Speaker {
   readonly node: { isRunning: boolean | undefined; isSynced: boolean };
   readonly rules: StaleRulesDetector;
   readonly sent: readonly ToPacketThread[];
-  /** Whether there is evidence against this node, after kube-proxy was in this state for 10 s. */
+  /** Whether this node's rules count as stale after kube-proxy was in this state for 10 s. */
   readonly isStaleAfter: (isRunning: boolean | undefined) => Promise<boolean>;
 }
 
-/** Starts on the node "own". */
+/** Starts a detector on the node named "own", on which kube-proxy runs or doesn't. */
 function start(isRunning = true): Speaker {
   const clock = new FakeClock();
   const node: Speaker["node"] = { isRunning, isSynced: true };

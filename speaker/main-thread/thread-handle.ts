@@ -13,8 +13,9 @@ import { Heartbeat } from "../linux/heartbeat.ts";
 import { closeWakeFd, wake } from "../linux/wake.ts";
 import type { MembershipSettings } from "../settings/membership-settings.ts";
 
+/** The settings of the packet thread, and the main thread's callbacks for it. */
 export interface PacketThreadOptions {
-  /** Name of this node, as in the candidates. */
+  /** Name of this speaker's Node. */
   readonly node: string;
   readonly membership: MembershipSettings;
   /** Regular expressions for interfaces that never announce. */
@@ -29,6 +30,7 @@ export interface PacketThreadOptions {
   readonly onExit: (error: Error | undefined) => void;
 }
 
+/** The main thread's handle on the running packet thread. */
 export interface PacketThreadHandle {
   /**
    * Sends a message, in order. If the thread is behind, changes of the table are merged, so at most
@@ -40,16 +42,19 @@ export interface PacketThreadHandle {
    * thread is stuck.
    */
   lastIterationAgoMs(): number;
-  /** Stops the thread, by force after STOP_TIMEOUT_MS. Messages still arrive until it has ended. */
+  /**
+   * Stops the thread, by force after `STOP_TIMEOUT_MS`. With `handsOver`, it first hands its VIPs
+   * to other nodes. Its messages still arrive until it has ended.
+   */
   stop(options: { readonly handsOver: boolean }): Promise<void>;
 }
 
-/** Longest time for a normal stop. */
+/** How long the packet thread may take to stop before it's terminated. */
 const STOP_TIMEOUT_MS = STOP_STEPS_MS.leave + STOP_STEPS_MS.thread;
 
 /**
- * Memory for young objects. Few objects live long here, and a larger space would stay large after a
- * burst. bench/scaling/ measures with this value.
+ * The size of V8's young generation in the packet thread. Few objects live long there, and a larger
+ * space would stay large after a burst. bench/scaling/ measures with this value.
  */
 const YOUNG_GENERATION_MB = 4;
 

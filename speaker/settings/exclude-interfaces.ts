@@ -1,14 +1,14 @@
 /**
- * The list of interfaces that never announce addresses: MetalLB's file `excludel2.yaml`. Pure: text
- * in, expressions out. `interface-pattern.ts` compiles them.
+ * Parses MetalLB's file `excludel2.yaml`, which lists regular expressions for the interfaces that
+ * never announce addresses. `interface-pattern.ts` compiles the expressions.
  */
 
 import { loadAll } from "js-yaml";
 import { messageOf } from "../../lib/error-message.ts";
 
-/** Maximum number of expressions. */
+/** The maximum number of regular expressions in the file. */
 export const MAX_EXCLUDE_ENTRIES = 1_000;
-/** Longest expression, in characters. */
+/** The maximum length of one regular expression, in characters. */
 export const MAX_EXCLUDE_LENGTH = 1_000;
 
 const FIELD = "announcedInterfacesToExclude";

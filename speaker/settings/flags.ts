@@ -13,7 +13,7 @@ import { logLevels } from "../../lib/runtime/log.ts";
 const port = { kind: "int", min: 0, max: 65_535 } as const;
 const string = { kind: "string" } as const;
 
-/** All flags by name. */
+/** The definitions of the speaker's flags, by name. */
 export const speakerFlags = defineFlags({
   "node-name": {
     ...string,
@@ -191,7 +191,7 @@ export const speakerFlags = defineFlags({
   },
 });
 
-/** The values by flag name. */
+/** The parsed values of the speaker's flags, by name. */
 export type SpeakerFlagValues = FlagValues<typeof speakerFlags>;
 
 /** Reads the speaker's command line and environment. Never throws. */

@@ -1,7 +1,7 @@
 /**
- * On a new installation, speakers start before the controller has created the Secret with their
- * key. The kubelet then takes up to a minute to fill the volume, so the speakers read the Secret
- * from the API server instead.
+ * Gets the key that encrypts the messages between speakers. On a new installation, speakers start
+ * before the controller has created the Secret with that key. The kubelet then takes up to a minute
+ * to fill the volume, so the speakers read the Secret from the API server instead.
  */
 import { basename, join } from "node:path";
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
@@ -16,6 +16,7 @@ const POLL_MS = 200;
 
 type ReadFile = MembershipSystem["readFile"];
 
+/** Where to find the Secret with the speakers' key, and the means to read it. */
 export interface MembershipSecretOptions {
   readonly client: Pick<KubeClient, "get">;
   readonly clock: Clock;

@@ -1,4 +1,4 @@
-/** Reads from the command line how this speaker talks to the others. */
+/** Reads the settings of the protocol between speakers from the flags and the key files. */
 import { createHash } from "node:crypto";
 import { messageOf } from "../../lib/error-message.ts";
 import {
@@ -10,7 +10,7 @@ import {
 import { nonEmpty } from "../../lib/non-empty.ts";
 import type { SpeakerFlagValues } from "./flags.ts";
 
-/** How this speaker talks to the others. */
+/** The settings of the protocol between speakers, in which they detect failures and elect leaders. */
 export interface MembershipSettings {
   /** Address of this speaker's UDP socket, as canonical text. The other speakers send to it. */
   readonly bindAddress: string;
@@ -42,7 +42,10 @@ interface BindAddress {
   readonly family: IpFamily;
 }
 
-/** What the command line sets. */
+/**
+ * The result of `parseMembership`: valid settings, or an error message. `labels` selects the other
+ * speakers' pods, and `family` is that of the bind address.
+ */
 export type ParsedMembership =
   | {
       readonly kind: "valid";
@@ -53,6 +56,7 @@ export type ParsedMembership =
     }
   | InvalidSetting;
 
+/** What `parseMembership` needs besides the flags. Tests pass fakes. */
 export interface MembershipSystem {
   /**
    * Text of a file, or undefined if it doesn't exist.
@@ -92,7 +96,7 @@ export function parseMembership(
   };
 }
 
-/** @param host the node's address */
+/** Parses `--ml-bindaddr`. `host` is the node's address, which replaces 0.0.0.0 and ::. */
 function readBindAddress(text: string, host?: string): BindAddress | InvalidSetting {
   try {
     const address = parseIpAddress(text);

@@ -24,7 +24,10 @@ export interface LeaderStatus extends Pick<CustomResource, "metadata"> {
   readonly test?: TestStatus | undefined;
 }
 
-/** Follows the membership and all nodes' ServiceL2Statuses. A Service is "namespace/name". */
+/**
+ * Tracks the other speakers and the ServiceL2Statuses of all nodes. In its methods, a Service is
+ * named "namespace/name".
+ */
 export class ClusterView {
   /** This node's network interfaces. */
   interfaces: readonly NetworkInterface[] = [];
@@ -63,7 +66,10 @@ export class ClusterView {
     return this.#macs.entries().find(([, macs]) => macs.includes(mac))?.[0];
   }
 
-  /** The ServiceL2Status of the Service's leader. Of several, it prefers one of a live speaker. */
+  /**
+   * The ServiceL2Status of the Service's leader. If the Service has several, the one of a live
+   * speaker is preferred.
+   */
   leaderOf(service: string): LeaderStatus | undefined {
     const objects = this.statuses.objectsOf(service);
     const statuses = objects.map(({ metadata, status }) => ({ ...Object(status), metadata }));
@@ -90,7 +96,8 @@ export class ClusterView {
     // A speaker in another network sees the leader as down, ranks itself first, and would overwrite
     // the results of the real tester. So only its former tester tests a leader that is down.
     if (this.#down.has(leader) && test?.from !== self) return false;
-    // The first result doesn't wait for a speaker that can't write it.
+    // If the Service has no result yet, skip speakers that have lost the API server, because they
+    // can't write one.
     const others = test === undefined ? this.alive.difference(this.#unsynced) : this.alive;
     const nodes = [self, ...others].filter((node) => node !== leader);
     const candidates = nodes.map((node) => ({ node, score: 0 }));

@@ -18,13 +18,13 @@ const SYN_ACK = 0x12;
 interface Host {
   readonly mac: string;
   /**
-   * The flags of its TCP answer, or the address that reports "destination unreachable" after 3
-   * seconds.
+   * How the host answers a SYN: the TCP flags of its answer, or the address that reports
+   * "destination unreachable" after 3 seconds.
    */
   readonly says?: number | string;
-  /** Number of SYNs for it that get lost. */
+  /** The number of SYNs to this host that get lost. */
   readonly loses?: number;
-  /** It's a leader, and this is the MAC address in its token. */
+  /** If the host is a Herald leader: the MAC address with which it identifies itself in replies. */
   readonly identity?: string;
 }
 

@@ -40,6 +40,7 @@ import {
   type TcpAnswer,
 } from "../../wire/tcp-frame.ts";
 
+/** The IP address and port that one test connects to, and the path that the test expects. */
 export interface TestedAddress {
   readonly target: IpAddress;
   readonly port: number;
@@ -49,16 +50,16 @@ export interface TestedAddress {
    */
   readonly router: IpAddress | "none" | undefined;
   /**
-   * The MAC address that should answer for the target. Undefined if any host may answer. A reply
-   * from another MAC address is accepted if it has a leader's token, because a bond or a Wi-Fi
-   * bridge can rewrite MAC addresses.
+   * The leader's MAC address, which should answer for the target. Undefined if any host may answer.
+   * A bond or a Wi-Fi bridge can rewrite MAC addresses, so a reply from another one is accepted if
+   * it returns the token (a nonce) of the request, as only a Herald leader does.
    */
   readonly leader: string | undefined;
   /** How many connections to try, at most `MAX_ATTEMPTS`. */
   readonly attempts: number;
 }
 
-/** The interface that the test uses. */
+/** The interface of this node that sends the test's frames. `own` is the source IP address. */
 export interface TestingInterface {
   readonly own: IpAddress;
   readonly mac: MacAddress;
@@ -87,24 +88,30 @@ export type TestResult =
   | "OtherNetwork"
   | "Silence";
 
+/** The result of one test, with its details. */
 export interface TestOutcome {
   readonly result: TestResult;
-  /** Of a Service with several addresses: the one that has failed. */
+  /** If the Service has several addresses: the one that has failed. */
   readonly address?: string;
   /** If the result is `OtherHost`: the MAC address of that host. */
   readonly mac?: string;
-  /** Undefined if no host has answered ARP or NDP. With `OtherHost`: those to that host. */
+  /**
+   * How many connections were tried, accepted, and refused. With `OtherHost`, these are the
+   * connections to that host. Undefined if no host has answered ARP or NDP.
+   */
   readonly connections?: ConnectionCounts;
 }
 
+/** An input of a running test: an Ethernet frame has arrived, or time has passed. */
 export type TestInput =
   | { readonly kind: "frame"; readonly bytes: Uint8Array }
   | { readonly kind: "timeout" };
 
-/** When to send ARP or NDP requests, counted from the start. They end when a host replies. */
+/** The times of the ARP or NDP requests, counted from the start. After a reply, no more are sent. */
 const REQUESTS_AT_MS: readonly number[] = [0, 200, 500];
 /** A test lasts at least this long, so that a second host with the address has time to reply. */
 const LISTEN_MS = 400;
+/** If no host has answered ARP or NDP after this time, the test ends. */
 const NO_HOST_AFTER_MS = 1_000;
 /** SYNs go out in small bursts, so that they don't overflow the backlog of a listener. */
 const BURST = { size: 4, everyMs: 40 } as const;
@@ -113,7 +120,10 @@ const BURST = { size: 4, everyMs: 40 } as const;
  * SYN after this time.
  */
 const LOST_AFTER_MS = 1_000;
-/** The number of connections in a full test. If one of five pods fails, 97% of the tests notice. */
+/**
+ * The number of connections in a full test. If one of five pods fails, 97% of such tests lose more
+ * connections than `TOLERATED_LOSSES`, and so notice it.
+ */
 export const MAX_ATTEMPTS = 32;
 /**
  * How many connections of a full test may fail while the result is still `Connected`. Every network
@@ -126,20 +136,22 @@ const TOLERATED_LOSSES = 2;
  * Service's address on the network for 3 seconds, and only then reports it as unreachable.
  */
 const SILENCE_AFTER_MS = 3_300;
-/** Most machines to connect to. */
+/** The most hosts that a test connects to, however many answer ARP or NDP for the address. */
 const MAX_HOSTS = 4;
 /**
- * No machine has this address (RFC 2544 reserves it for benchmarks). A router that answers for this
- * address answers for every address (proxy ARP), so its reply for the target proves nothing.
+ * An address that no host has (RFC 2544 reserves it for benchmarks). A test also sends ARP requests
+ * for it. A router that answers them answers for every address (proxy ARP), so its reply for the
+ * target proves nothing.
  */
 const CONTROL_ADDRESS = "198.18.77.77";
 
-/** A SYN that was sent. */
+/** One connection attempt: when its SYN was sent, and the answer if one has arrived. */
 interface Connection {
   readonly sentAt: Instant;
   answer: TcpAnswer | undefined;
 }
 
+/** A host that has answered ARP or NDP, and the connections that were tried through it. */
 interface Host {
   readonly mac: MacAddress;
   readonly connections: Connection[];
@@ -153,8 +165,8 @@ function nextAttemptAt({ connections }: Host, attempts: number): Instant | undef
 }
 
 /**
- * When the host has answered all SYNs, or has had enough time. Undefined while there are still SYNs
- * to send.
+ * The time at which the test of a host is over: at once if it has answered all SYNs, and otherwise
+ * after a timeout. Undefined while there are still SYNs to send.
  */
 function doneAt({ connections }: Host, attempts: number): Instant | undefined {
   const last = connections[attempts - 1];
@@ -189,7 +201,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   /** Whether the leader has answered ARP or NDP for the target on this network. */
   #isLeaderHere = false;
   readonly #attempts = new Map<number, TcpAttempt>();
-  /** By source port. */
+  /** The connection attempts and their hosts, by source port. */
   readonly #sent = new Map<number, { readonly host: Host; readonly connection: Connection }>();
   #began: Instant | undefined;
   #requests = 0;
@@ -236,7 +248,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     return this.#hosts.size > 0 || afterMs === undefined ? undefined : began + afterMs;
   }
 
-  /** Undefined while there are still SYNs to send. */
+  /** When the whole test is over. Undefined while there are still SYNs to send. */
   #endsAt(began: Instant): Instant | undefined {
     const hosts = [...this.#hosts.values()];
     if (hosts.length === 0) return began + NO_HOST_AFTER_MS;
@@ -245,6 +257,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     return Math.max(began + LISTEN_MS, ...ends);
   }
 
+  /** Encodes the ARP or NDP requests for the target, the router, and `CONTROL_ADDRESS`. */
   #resolve(): Uint8Array[] {
     this.#requests += 1;
     const { target, router } = this.#address;
@@ -340,7 +353,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     return { ...this.#outcomeOf(otherHost), result: "OtherHost", mac: otherHost.mac };
   }
 
-  /** @param host undefined if none has answered ARP or NDP */
+  /** The outcome of the connections through one host. `host` is undefined if none has answered. */
   #outcomeOf(host: Host | undefined): TestOutcome {
     const isDirect = this.#address.router === undefined;
     if (isDirect && host === undefined) return { result: "NoHost" };
@@ -364,8 +377,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const answers = host?.connections.flatMap(({ answer }) => answer ?? []) ?? [];
     if (answers.some(({ kind }) => kind === "refused")) return "Refused";
     if (!isDirect && !this.#isLeaderHere) return "OtherNetwork";
-    // An ICMP error counts only if it doesn't come from the Service's address, which is the sender
-    // when a NetworkPolicy rejects the connection.
+    // An ICMP error shows that the address is unreachable only if it doesn't come from the
+    // Service's address, which is the sender when a NetworkPolicy rejects the connection.
     const isUnreachable =
       router === "none" ||
       answers.some((answer) => "from" in answer && answer.from !== formatIpAddress(target));

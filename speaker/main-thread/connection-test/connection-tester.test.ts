@@ -75,8 +75,8 @@ function leaderWith(ports: ReadonlyMap<number, PortState>): PacketSocket {
 }
 
 /**
- * The speakers of these nodes. node1 leads the Service default/web, but nothing answers on the
- * network.
+ * The connection testers of four nodes. node1 leads the Service default/web, but nothing answers on
+ * the network until a test sets `ports`.
  */
 class TesterFixture {
   readonly client = new FakeKubeClient();
@@ -174,7 +174,7 @@ class TesterFixture {
     });
   }
 
-  /** From now on, node4 and the others see each other in this state. */
+  /** Simulates a partition: node4 and the other nodes see each other in this state from now on. */
   isolateNode4(state: "down" | "away"): void {
     for (const [index, tester] of this.testers.entries()) {
       for (const node of NODES[index] === "node4" ? NODES.slice(0, 3) : ["node4"]) {
@@ -391,7 +391,7 @@ test("tests a new Service soon, however many others fail", async () => {
     };
     tester.statusChanged({ kind: "added", object });
   };
-  // These speakers test most of the Services.
+  // Add nine more speakers. Most of the Services then have one of them as their tester.
   for (let other = 3; other < 12; other++) {
     tester.onThreadMessage({
       kind: "member",

@@ -11,7 +11,7 @@ export interface ConnectionTesterOptions extends TestSystem {
   /** Name of this node. */
   readonly node: string;
   readonly table: Pick<AddressTable, "announcementOf">;
-  /** Whether this node is the leader of the Service. The status objects can lag behind. */
+  /** Whether the election has made this node the Service's leader. ServiceL2Statuses can lag. */
   readonly leads: (service: string) => boolean;
   /** Number of the Service's endpoints that get traffic. */
   readonly podCountOf: (service: string) => number;

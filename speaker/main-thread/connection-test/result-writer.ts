@@ -17,7 +17,7 @@ import { TESTS_PER_BATCH } from "./test-schedule.ts";
  * pod limits the rate of its ICMP errors, so tests find `NotForwarded` or `Silence` by chance.
  */
 const TESTS_TO_REPLACE_FAILURE = 3;
-/** The fields that only some results have. */
+/** The fields of `status.test` that only some results have. */
 const OPTIONAL = ["address", "mac", "node", "closedPorts", "skippedPorts", "connections"] as const;
 
 /** Keeps the latest result of each Service until it's written, and retries with a backoff. */
@@ -27,7 +27,7 @@ export class ResultWriter {
   readonly #queue: WorkQueue;
   /** By Service: the leader's status with a result that the API server doesn't have yet. */
   readonly #pending = new Map<string, LeaderStatus>();
-  /** By Service: how many results in a row were dropped. See `TESTS_TO_REPLACE_FAILURE`. */
+  /** By Service: how many results in a row flap damping has dropped. */
   readonly #dropped = new Map<string, number>();
 
   constructor(options: ConnectionTesterOptions, cluster: ClusterView) {
@@ -113,7 +113,10 @@ export class ResultWriter {
   }
 }
 
-/** Whether two results differ by more than chance, which changes the counts in every test. */
+/**
+ * Whether two results differ in a way that matters. The counts of connections vary by chance from
+ * test to test, so small differences in them are ignored.
+ */
 function differsNotably(test: TestStatus | undefined, written: TestStatus | undefined): boolean {
   if (test === undefined || written === undefined) return test !== written;
   const fields = ["from", "result", "address", "mac", "node"] as const;

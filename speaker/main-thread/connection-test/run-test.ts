@@ -16,6 +16,7 @@ import {
   type TestOutcome,
 } from "./connection-test.ts";
 
+/** The parts of the operating system that a connection test uses. Unit tests pass fakes. */
 export interface TestSystem {
   readonly clock: Clock;
   readonly random: Random;
@@ -32,14 +33,20 @@ export interface TestSystem {
   ) => readonly [neighbors: PacketSocket, tcp: PacketSocket, ...others: PacketSocket[]];
 }
 
-/** First and longest polling interval. A reply usually arrives within a millisecond. */
+/**
+ * The first and the longest time between two reads of the sockets. The time doubles after each
+ * read. A reply usually arrives within a millisecond.
+ */
 const POLL_MS = { first: 1, longest: 100 } as const;
-/** Most frames to read at a time. */
+/** The most frames to read from a socket at a time, so that a flood can't block the thread. */
 const MAX_FRAMES = 64;
-/** Enough for the headers that a test reads, including the headers that an ICMP error quotes. */
+/**
+ * The size of the receive buffer. It fits the headers that a test reads, including those that an
+ * ICMP error quotes.
+ */
 const FRAME_BYTES = 256;
 
-/** An interface that can send a test. */
+/** An interface of this node from which a test could be sent. */
 type Candidate = TestingInterface & Pick<NetworkInterface, "index" | "name">;
 
 interface Route {

@@ -1,16 +1,23 @@
-/** Chooses the ports of a Service to test, and combines their tests into one result. Pure. */
+/** Pure functions that choose the ports of a Service to test, and combine their results into one. */
 import type { ConnectionCounts } from "../../../lib/status/connection-counts.ts";
 import type { TestOutcome, TestResult } from "./connection-test.ts";
 
+/** The outcome of the connection test of one TCP port of a Service. */
 export interface PortOutcome extends TestOutcome {
   readonly port: number;
 }
 
-/** `connections` is the sum over the `ports`. */
+/**
+ * The outcome of the connection test of a whole Service: the worst result among its ports.
+ * `connections` is the sum over the ports that have this result.
+ */
 export interface ServiceOutcome extends TestOutcome {
   /** The ports with this result. */
   readonly ports: readonly number[];
-  /** The ports without a listener, unless all are like that. Then they are the `ports`. */
+  /**
+   * The ports on which no pod listens. If that's true of all ports, this field is absent, and the
+   * result is `Refused`.
+   */
   readonly closedPorts?: readonly number[];
   /** The number of TCP ports that the test left out, if any. */
   readonly skippedPorts?: number;
@@ -27,14 +34,17 @@ export interface TestStatus extends Partial<ServiceOutcome> {
   readonly node?: string | undefined;
 }
 
-/** Most TCP ports of one Service that are tested. */
+/** The most TCP ports of one Service that are tested. The rest count as `skippedPorts`. */
 export const MAX_TESTED_PORTS = 100;
 /** A test ends after this many ports that fail and aren't just closed. Each takes many seconds. */
 const MAX_FAILED_PORTS = 4;
 
-/** These results are about the address, so they are the same for all ports. */
+/** The results that describe the IP address, and so are the same for all ports. */
 const OF_ADDRESS: readonly TestResult[] = ["OtherHost", "NoHost", "NoRoute", "OtherNetwork"];
-/** `Silence` comes after all certain failures. It proves nothing, so it must not hide them. */
+/**
+ * All results, from worst to best. `Silence` comes after all certain failures, because it proves
+ * nothing, and so must not hide them.
+ */
 const WORST_FIRST: readonly TestResult[] = [
   ...OF_ADDRESS,
   "Refused",
@@ -45,8 +55,9 @@ const WORST_FIRST: readonly TestResult[] = [
 ];
 
 /**
- * The ports in the order of their tests. Only the first port of a range comes early, so that FTP's
- * passive ports, for example, can't use up the limit before the port that matters.
+ * The ports to test, in order, and at most `MAX_TESTED_PORTS`. Of consecutive ports, only the first
+ * one comes early. Otherwise a range, such as FTP's passive ports, could use up the limit before
+ * the port that matters.
  */
 export function portsToTest(tcpPorts: readonly number[]): number[] {
   const all = new Set(tcpPorts);
@@ -56,8 +67,8 @@ export function portsToTest(tcpPorts: readonly number[]): number[] {
 }
 
 /**
- * The outcome of one port, from those of the Service's addresses: the first failure, or else the
- * last success. A refusal keeps its `address` only if the port works on another one.
+ * Combines the outcomes of one port on each of the Service's addresses: the first failure, or else
+ * the last success. A refusal names its `address` only if the port works on another address.
  */
 export function combineAddresses(outcomes: readonly TestOutcome[]): TestOutcome {
   const failure = outcomes.find(({ result }) => result !== "Connected");
@@ -70,14 +81,14 @@ export function combineAddresses(outcomes: readonly TestOutcome[]): TestOutcome 
 }
 
 /**
- * Whether there is a result, and it's a failure. `OtherNetwork` is none, because it only says that
- * the tester has no path to the address.
+ * Whether there is a result, and it's a failure. `OtherNetwork` isn't a failure, because it only
+ * says that the tester has no path to the address.
  */
 export function isFailure(result: TestResult | undefined): boolean {
   return result !== undefined && result !== "Connected" && result !== "OtherNetwork";
 }
 
-/** No pod listens on the port. That can be on purpose, as with FTP or a gateway. */
+/** Whether no pod listens on the port. That can be on purpose, as with FTP or a gateway. */
 function isClosed({ result, address }: TestOutcome): boolean {
   return result === "Refused" && address === undefined;
 }
@@ -90,10 +101,10 @@ export function isResultFinal(outcomes: readonly PortOutcome[]): boolean {
 }
 
 /**
- * The worst result, and the ports that have it. Closed ports count only if there are no others.
- * Undefined if no port was tested.
+ * Combines the outcomes of a Service's ports into the worst result, and the ports that have it.
+ * Closed ports decide the result only if all ports are closed. Undefined if no port was tested.
  *
- * @param portCount the number of the Service's TCP ports
+ * @param portCount the number of the Service's TCP ports, including those that weren't tested
  */
 export function combinePorts(
   outcomes: readonly PortOutcome[],

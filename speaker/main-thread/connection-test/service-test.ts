@@ -12,18 +12,21 @@ import type { PortOutcome, ServiceOutcome } from "./service-outcome.ts";
 import { combineAddresses, isResultFinal, portsToTest, combinePorts } from "./service-outcome.ts";
 
 /**
- * Time to the test that confirms an unexpected result. The first result can be an accident: the
- * address was moving, a pod was restarting, or packets got lost. A new leader may stay silent for
- * `MAX_FORWARDING_WAIT_MS` (speaker/both-threads/forwarding-wait.ts), and its second test ends
- * later than that.
+ * The delay before a port is tested again to confirm an unexpected result. The first result can be
+ * an accident: the address was moving, a pod was restarting, or packets got lost. A new leader may
+ * stay silent while it waits for kube-proxy (`MAX_FORWARDING_WAIT_MS`), and with this delay, the
+ * second test ends after that wait.
  */
 const CONFIRM_DELAY_MS = 1_000;
-/** Most tests of one port in a row. If no result is confirmed by then, the last one counts. */
+/** The most tests of one port in a row. If no result is confirmed by then, the last one counts. */
 const MAX_RUNS = 4;
-/** Connections for each pod in a short test. If one pod fails, 98% of these tests notice. */
+/**
+ * The number of connections for each pod in a short test, which is the first test of a port that
+ * should work. If one pod fails, 98% of these tests notice.
+ */
 const ATTEMPTS_PER_POD = 4;
 
-/** One test of one Service. */
+/** The inputs of one connection test of one Service. */
 export interface ServiceTest extends ConnectionTesterOptions {
   readonly cluster: ClusterView;
   /** "namespace/name" of the Service. */
@@ -103,8 +106,9 @@ async function testAddresses(
   const { mac, interfaces = [] } = test.leader;
   const outcomes: TestOutcome[] = [];
   for (const [index, address] of addresses.entries()) {
-    // The status has only one MAC address, of an interface on which the leader answers for the
-    // first address. For other addresses, or with several interfaces, any MAC address may be right.
+    // The leader's status has only one MAC address, of an interface on which the leader answers for
+    // the Service's first address. For other addresses, or with several interfaces, any MAC address
+    // may be right.
     const leader = index === 0 && interfaces.length < 2 ? mac : undefined;
     const tested = { target: parseIpAddress(address), port, leader, attempts };
     const outcome = await runTest(tested, test.cluster.interfaces, test);

@@ -21,7 +21,7 @@ import type { ClusterView } from "./cluster-view.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { portsToTest } from "./service-outcome.ts";
 
-/** Time from a new leader to the test (milliseconds). */
+/** The time from the appearance of a leader's status without a result until the first test. */
 const NEW_LEADER_DELAY_MS = 1_000;
 /**
  * Time from a change of the Service or its pods to the test. kube-proxy needs up to two seconds for
@@ -40,11 +40,11 @@ const RETRY_MS = { newFailure: 5_000, sameFailure: 30_000 } as const;
  * tested half as often, and so on, so that it costs no more than a few other Services.
  */
 const PORTS_PER_INTERVAL = 4;
-/** The rate limit: most ports that all speakers together test in a second. */
+/** The rate limit: the most ports that all speakers together test in a second. */
 const PORTS_PER_SECOND = 20;
 /**
- * Most tests that a speaker starts at once. A test's broadcasts wake all speakers, and tests that
- * start together wake them less often.
+ * The most tests that a speaker starts at once. A test's ARP broadcasts wake all speakers, and
+ * tests that start together wake them less often.
  */
 export const TESTS_PER_BATCH = 10;
 
@@ -126,7 +126,7 @@ export class TestSchedule {
     return Math.min(Math.max(shortest, this.#cluster.statuses.size * perService), longest);
   }
 
-  /** How many times longer the Service waits between tests. See `PORTS_PER_INTERVAL`. */
+  /** The factor by which a Service with many ports waits longer between two tests. */
   #portFactor(service: string): number {
     const { length } = portsToTest(this.#options.tcpPortsOf(service));
     return Math.max(1, Math.ceil(length / PORTS_PER_INTERVAL));

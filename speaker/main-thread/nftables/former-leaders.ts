@@ -6,7 +6,7 @@
 export class FormerLeaders {
   /** By VIP: the last leader other than this node. On a backup, this is the present leader. */
   readonly latest = new Map<string, string>();
-  /** By VIP: the node from which this one got the VIP the last time. */
+  /** By VIP: the node that led it just before this node last became its leader. */
   readonly predecessor = new Map<string, string>();
   /** The VIPs that this node leads. */
   readonly led = new Set<string>();
@@ -19,7 +19,11 @@ export class FormerLeaders {
     if (!this.led.has(vip)) this.latest.set(vip, node);
   }
 
-  /** @param previous the former leader, if the election knows it */
+  /**
+   * Records that this node has become the leader of the VIP.
+   *
+   * @param previous the former leader, if the election knows it
+   */
   gained(vip: string, previous: string | undefined): void {
     if (this.led.has(vip)) return;
     this.led.add(vip);
@@ -29,6 +33,7 @@ export class FormerLeaders {
     this.predecessor.set(vip, former);
   }
 
+  /** Records that this node no longer leads the VIP. */
   lost(vip: string): void {
     this.led.delete(vip);
   }

@@ -2,11 +2,13 @@
 import { Counter, Gauge, type Registry } from "@prometheus-io/client";
 import type { DrainingVip } from "../../../lib/status/speaker-status.ts";
 
+/** Supplies the values of the draining metrics at each scrape. */
 export interface DrainingMetricsSource {
   draining(): readonly DrainingVip[];
   forwardedPackets(): Promise<number>;
 }
 
+/** Registers `herald_draining` and `herald_draining_packets_total`. */
 export function registerDrainingMetrics(registry: Registry, figures: DrainingMetricsSource): void {
   registry.registerMetric(
     new Gauge({

@@ -28,7 +28,7 @@ const ETH1 = {
   addresses: [{ address: "10.1.0.3", prefixLength: 24 }],
 };
 
-/** The speaker of node c. */
+/** The `NftRules` of node c, with a fake nftables and a fake clock. */
 class NftRulesFixture {
   readonly clock = new FakeClock();
   readonly table = new AddressTable();
@@ -73,7 +73,7 @@ class NftRulesFixture {
     if (isSettled) this.nftRules.onThreadMessage({ kind: "settled" });
   }
 
-  /** The speaker of node a publishes eth0, and eth1 with these addresses. */
+  /** Makes the speaker of node a publish its interfaces: eth0, and eth1 with these addresses. */
   publish(...addresses: string[]): Promise<void> {
     const flags = { mac: macOf("a"), hasIpv6: false, isSecondary: false };
     const interfaces = [
@@ -94,7 +94,7 @@ class NftRulesFixture {
     return this.onThreadMessage({ ...leads, previous, interfaces: [ETH0] });
   }
 
-  /** The ServiceL2Statuses name these nodes, the newest first. */
+  /** Sets the ServiceL2Statuses to one for each of these nodes, the newest first. */
   async leadersAre(...nodes: string[]): Promise<void> {
     this.statuses = nodes.map((node, age) => {
       const since = `2026-01-01T00:00:0${9 - age}Z`;
@@ -105,7 +105,7 @@ class NftRulesFixture {
     await this.clock.advance(100);
   }
 
-  /** The VIP's elements in the maps `latest` and `predecessor`. */
+  /** The VIP's next hops in the nftables maps `latest` and `predecessor`. */
   async nextHops(): Promise<(string | undefined)[]> {
     const maps = (["latest", "predecessor"] as const).map((name) =>
       this.nftables.readMap("IPv4", name),

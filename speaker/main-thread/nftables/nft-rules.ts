@@ -1,6 +1,7 @@
 /**
  * Implements the two options that need nftables: connection draining, and VIPs that answer ping.
- * The firewall follows the leader election, and the election never waits for the firewall.
+ * With draining, a VIP's new leader forwards the packets of older connections to the former leader.
+ * The rules follow the leader election, and the election never waits for the rules.
  */
 import type { Informer } from "../../../lib/kube/informer.ts";
 import type { CustomResource } from "../../../lib/kube/objects.ts";
@@ -34,16 +35,19 @@ import { type DrainingMaps, drainingRules, type NextHop, pingRules } from "./rul
 
 const FAMILIES = ["IPv4", "IPv6"] as const;
 /**
- * VIPs move in bursts. Changes within this time become one write (milliseconds). Each write
- * contains all VIPs, so the time grows with the number of VIPs.
+ * How long changes are batched into one write, because VIPs move in bursts. Each write contains all
+ * VIPs, so the time grows with their number.
  */
 const BATCH_MS = { base: 5, perVip: 0.1 } as const;
 /**
- * How long a settled election may take to resume a VIP of this node's previous speaker
- * (milliseconds). If all speakers restart together, the election has to probe the VIP first.
+ * How long the VIPs of this node's previous speaker keep answering ping, counted from when the new
+ * speaker can lead VIPs. The election needs that time to resume them: if all speakers restart
+ * together, it sends ARP probes first. With more time, a node answers for longer for a VIP that it
+ * doesn't get back.
  */
 export const RESUME_TIMEOUT_MS = 10_000;
 
+/** The settings and dependencies of `NftRules`. */
 export interface NftRulesOptions {
   readonly node: string;
   readonly connectionDraining: boolean;
@@ -56,6 +60,7 @@ export interface NftRulesOptions {
   /** The ServiceL2Statuses of all nodes. */
   readonly leaders: Pick<Informer<CustomResource>, "list">;
   readonly hasKubeProxy: () => boolean;
+  /** Receives the draining VIPs and the problems for the SpeakerStatus, whenever they change. */
   readonly report: (status: SpeakerStatus) => void;
 }
 
@@ -75,16 +80,20 @@ interface Inherited {
   readonly led: readonly string[];
 }
 
+/** Keeps Herald's nftables rules on this node in line with the leaders of the VIPs. */
 export class NftRules {
   readonly #options: NftRulesOptions;
   readonly #former = new FormerLeaders();
   readonly #members = new Map<string, PeerState>();
   /**
-   * Each set is a transaction of its own, because a kernel can support one feature or family and
-   * not another.
+   * The rule sets of the features that are on. Each is written in a transaction of its own, because
+   * a kernel can support one feature or family and not another.
    */
   readonly #ruleSets: RuleSet[] = [];
-  /** After a restart of the speaker, only the kernel knows the former leaders. */
+  /**
+   * What the previous speaker left in nftables. After a restart of the speaker, only the kernel
+   * knows the former leaders.
+   */
   readonly #inherited: Promise<Inherited>;
   readonly #settled = Promise.withResolvers<void>();
   /** The interfaces of the other nodes, as their speakers have published them. */
@@ -92,11 +101,11 @@ export class NftRules {
   /** A cache for `nextHopsTo`, by family and node. */
   readonly #nextHops = new Map<string, ReadonlyMap<string, string>>();
   #interfaces: readonly NetworkInterface[] = [];
-  /** The same interfaces, as the election sees them. */
+  /** This node's interfaces, in the form in which the election publishes them. */
   #own: readonly PeerInterface[] = [];
   /**
    * The VIPs that the previous speaker led. They keep answering ping while the election resumes
-   * them: until they are lost, or until RESUME_TIMEOUT_MS has passed.
+   * them: until this node loses them, or until `RESUME_TIMEOUT_MS` has passed.
    */
   #ledBefore = new Set<string>();
   #isSettled = false;
@@ -120,6 +129,7 @@ export class NftRules {
     }
   }
 
+  /** Stops writing rules. Those in the kernel stay for the next speaker, or until they expire. */
   stop(): void {
     this.#state = "stopped";
     this.#timer?.cancel();
@@ -127,6 +137,7 @@ export class NftRules {
     for (const { rules } of this.#ruleSets) rules.stop();
   }
 
+  /** Records what the packet thread reports about leaders, members, and interfaces. */
   onThreadMessage(message: FromPacketThread): void {
     switch (message.kind) {
       case "started":
@@ -160,7 +171,7 @@ export class NftRules {
     this.changed();
   }
 
-  /** Call this when a Node or a ServiceL2Status has changed. The rules are updated soon after. */
+  /** Schedules an update of the rules. Call it when a Node or a ServiceL2Status has changed. */
   changed(): void {
     if (this.#state !== "running") return;
     const batchMs = BATCH_MS.base + BATCH_MS.perVip * this.#former.latest.size;
@@ -170,7 +181,7 @@ export class NftRules {
     });
   }
 
-  /** The VIPs that this node leads, and whose older connections it forwards. */
+  /** The VIPs that this node leads, and whose older connections it forwards to a former leader. */
   draining(): DrainingVip[] {
     const families = this.#inUse("connectionDraining")
       .filter(({ rules }) => rules.error === undefined)
@@ -181,6 +192,7 @@ export class NftRules {
       .map(([address, formerLeader]) => ({ address, formerLeader }));
   }
 
+  /** The number of packets that connection draining has forwarded, from the kernel's counters. */
   async forwardedPackets(): Promise<number> {
     const counts = await Promise.all(
       this.#inUse("connectionDraining").map(({ family }) =>
@@ -190,6 +202,7 @@ export class NftRules {
     return counts.reduce((sum, count) => sum + count, 0);
   }
 
+  /** Takes over the former leaders and the VIPs of the previous speaker, and then starts to write. */
   async #restore(): Promise<void> {
     this.#state = "restoring";
     const { maps, led } = await this.#inherited;

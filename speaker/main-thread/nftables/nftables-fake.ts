@@ -3,9 +3,10 @@ import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Nftables } from "./nftables.ts";
 import { type DrainingMaps, SYNTAX } from "./rule-scripts.ts";
 
+/** Records the scripts that are applied, and answers reads from their text. */
 export class FakeNftables implements Nftables {
   readonly scripts: string[] = [];
-  /** Scripts with this word fail, as on a kernel without its module. */
+  /** Scripts that contain this keyword fail, as on a kernel that lacks the module for it. */
   unsupported: string | undefined;
 
   async apply(_family: IpFamily, script: string): Promise<void> {

@@ -11,19 +11,27 @@ import { COUNTER, type DrainingMaps, SYNTAX, TABLE } from "./rule-scripts.ts";
 
 /** After this time, `nft` is killed (milliseconds). */
 const NFT_TIMEOUT_MS = 10_000;
-/** Enough for the map of 50,000 VIPs (bytes). */
+/** The most output that is read from `nft`, in bytes. It's enough for a map of 50,000 VIPs. */
 const MAX_LISTING = 8 * 1024 * 1024;
 
+/** Reads and writes Herald's nftables table of each IP family. */
 export interface Nftables {
-  /** @throws Error with the message of `nft` */
+  /**
+   * Runs an `nft` script as one transaction.
+   *
+   * @throws Error with the message of `nft`
+   */
   apply(family: IpFamily, script: string): Promise<void>;
-  /** What an earlier speaker has left in a map: a next hop by VIP. Empty if it can't be read. */
+  /**
+   * Reads a map of connection draining from the kernel: for each VIP, the IP address of a former
+   * leader. Empty if the map can't be read.
+   */
   readMap(family: IpFamily, name: keyof DrainingMaps): Promise<ReadonlyMap<string, string>>;
-  /** The VIPs for which an earlier speaker has answered ping. Empty if the set can't be read. */
+  /** Reads from the kernel for which VIPs this node answers ping. Empty if the set can't be read. */
   readLedVips(family: IpFamily): Promise<readonly string[]>;
   /**
-   * The number of packets forwarded since the table was created. 0 if the counter can't be
-   * read.
+   * The number of packets that connection draining has forwarded since the table was created. 0 if
+   * the counter can't be read.
    */
   readCounter(family: IpFamily): Promise<number>;
 }
@@ -35,6 +43,7 @@ interface Listed {
   readonly counter?: { readonly name: string; readonly packets: number };
 }
 
+/** The real nftables of this node. Each call runs `nft` as a child process. */
 export const systemNftables: Nftables = {
   async apply(family, script) {
     await runProgram({

@@ -1,4 +1,4 @@
-/** Keeps the rules of one feature and one IP family in the kernel. */
+/** Keeps the nftables rules of one feature (draining or ping) and one IP family in the kernel. */
 
 import { messageOf } from "../../../lib/error-message.ts";
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
@@ -10,9 +10,10 @@ import type { Nftables } from "./nftables.ts";
  * they expire, restores the rules after `nft flush ruleset`, and is the retry after an error.
  */
 export const REWRITE_MS = 5_000;
-/** Longer errors don't fit in a SpeakerStatus. */
+/** The length to which an error of `nft` is truncated, so that it fits in a SpeakerStatus. */
 const MAX_ERROR_LENGTH = 200;
 
+/** The dependencies of a `RuleReconciler`, and the IP family of its rules. */
 export interface RuleReconcilerOptions {
   readonly clock: Clock;
   readonly nftables: Pick<Nftables, "apply">;
@@ -21,8 +22,9 @@ export interface RuleReconcilerOptions {
   readonly onWritten: () => void;
 }
 
+/** Applies one `nft` script whenever it changes, and again every `REWRITE_MS`. */
 export class RuleReconciler {
-  /** Why the last write failed. */
+  /** Why the last write failed. Undefined if it succeeded. */
   error: string | undefined;
   readonly #options: RuleReconcilerOptions;
   #script: string | undefined;
@@ -35,7 +37,7 @@ export class RuleReconciler {
     this.#options = options;
   }
 
-  /** Whether `set` has been called. */
+  /** Whether there are rules to keep, which is the case from the first call of `set`. */
   get isInUse(): boolean {
     return this.#script !== undefined;
   }

@@ -11,7 +11,7 @@ import type { IpFamily } from "../../../lib/net/ip-address.ts";
 
 /** The name of Herald's table in each family. */
 export const TABLE = "herald";
-/** The counter of forwarded packets. */
+/** The name of the nftables counter for the packets that connection draining forwards. */
 export const COUNTER = "drained";
 /**
  * An element of a set or map expires this long after its last write. So the rules keep working
@@ -19,7 +19,7 @@ export const COUNTER = "drained";
  */
 export const ELEMENT_LIFETIME_SECONDS = 120;
 
-/** The words of nftables for each family. */
+/** The nftables keywords and expressions that differ between IPv4 and IPv6. */
 export const SYNTAX = {
   IPv4: {
     ip: "ip",
@@ -56,18 +56,23 @@ export interface NextHop {
   readonly address: string;
 }
 
-/** The content of the two maps. See `FormerLeaders`. */
+/**
+ * The content of the two nftables maps of connection draining. For each VIP, `latest` leads to the
+ * last leader other than this node, and `predecessor` to the node from which this node last got the
+ * VIP.
+ */
 export interface DrainingMaps {
   readonly latest: readonly NextHop[];
   readonly predecessor: readonly NextHop[];
 }
 
 /**
- * Forwards the packets of TCP connections that this node doesn't know, and would otherwise reset. A
- * packet visits the former leader, then the former leader's predecessor, and then returns to the
- * leader. The packet stops at the first node that knows its connection.
+ * Returns the script for connection draining. Its rules forward the packets of TCP connections that
+ * this node doesn't know, and would otherwise reset. A packet visits the former leader, then the
+ * former leader's predecessor, and then returns to the leader. The packet stops at the first node
+ * that knows its connection.
  *
- * The chain runs after conntrack (-200), and before kube-proxy's DNAT (-100) and IPVS.
+ * The chain runs after conntrack (priority -200), and before kube-proxy's DNAT (-100) and IPVS.
  */
 export function drainingRules(
   family: IpFamily,
@@ -105,8 +110,8 @@ table ${ip} ${TABLE} {
 }
 
 /**
- * Writes a map, and a set NAME_vips with the same keys. The rules need the set, because older
- * kernels, such as 6.1, can't test whether a map has a key.
+ * Returns the part of a script that writes a map, and a set NAME_vips with the same keys. The rules
+ * need the set, because older kernels, such as 6.1, can't test whether a map has a key.
  */
 function nextHopMap(
   family: IpFamily,
@@ -129,10 +134,11 @@ ${addElements(family, `${name}_vips`, hops.map(key))}`;
 }
 
 /**
- * Makes the kernel answer echo requests to the VIPs, from the network and from the node itself.
+ * Returns the script that makes the kernel answer echo requests to the VIPs, from the network and
+ * from the node itself.
  *
- * Conntrack decides about NAT once for each run of `ping`. With a zone of their own, the requests
- * of a running `ping` become a new flow when this node gets or loses the VIP.
+ * Conntrack decides about NAT once for each run of `ping`. With a conntrack zone of their own, the
+ * requests of a running `ping` become a new flow when this node gets or loses the VIP.
  */
 export function pingRules(
   family: IpFamily,

@@ -8,13 +8,15 @@ import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import type { BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
 import type { RouterTarget } from "../../linux/sockets/router-connection.ts";
 
+/** The state of BFD with one BGPPeer, as its BGPSessionState shows it. */
 export interface BfdStatus {
-  /** "N/A" if the BGPPeer has no BFD profile. */
+  /** The state of the BFD session, or "N/A" if the BGPPeer has no BFD profile. */
   readonly state: BfdReport["state"] | "N/A";
   /** What doesn't work as configured. A sentence for the user. */
   readonly problem: string | undefined;
 }
 
+/** The connections of `BfdPeers` to the packet thread and to the BGP sessions. */
 export interface BfdPeersOptions {
   /** Receives all routers that the packet thread should watch from now on. */
   readonly watch: (routers: readonly BfdPeer[]) => void;
@@ -22,12 +24,13 @@ export interface BfdPeersOptions {
   readonly targetOf: (peer: string) => RouterTarget | undefined;
 }
 
+/** Maps this node's BGPPeers to BFD sessions, of which there is one for each router. */
 export class BfdPeers {
   readonly #options: BfdPeersOptions;
-  /** By name of the BGPPeer. */
+  /** The router that BFD watches for each BGPPeer, by the BGPPeer's name. */
   #routers: ReadonlyMap<string, BfdPeer> = new Map();
   #sent: readonly BfdPeer[] = [];
-  /** By router, see `keyOf`. */
+  /** The packet thread's latest report about each router, by the router's address and VRF. */
   readonly #reports = new Map<string, BfdReport>();
 
   constructor(options: BfdPeersOptions) {
@@ -56,6 +59,7 @@ export class BfdPeers {
     this.#options.watch(next);
   }
 
+  /** Whether BFD watches any router. */
   get isInUse(): boolean {
     return this.#sent.length > 0;
   }
@@ -69,6 +73,7 @@ export class BfdPeers {
     return names;
   }
 
+  /** The state of BFD with a BGPPeer's router. It's "Down" until the packet thread reports. */
   status({ name, bfdProfile }: BgpPeer): BfdStatus {
     if (bfdProfile === undefined) return { state: "N/A", problem: undefined };
     const router = this.#routers.get(name);

@@ -4,19 +4,25 @@ import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { ForwardingHealth } from "./forwarding-health.ts";
 
-/** All times are seconds since the start of the speaker. */
+/** What happens to this node and to another one. Times are seconds since the speaker's start. */
 interface History {
-  /** When the Node turns NotReady, Ready again, and so on. */
+  /** The times at which this Node becomes NotReady, Ready again, and so on. Likewise `other`. */
   readonly own?: readonly number[];
   readonly other?: readonly number[];
-  /** When its rules go stale, are current again, and so on. By default, this node's are stale. */
+  /**
+   * The times at which this node's kube-proxy rules go stale, are current again, and so on. By
+   * default, they're stale from the start. Likewise `otherStale`, whose default is never.
+   */
   readonly ownStale?: readonly number[];
   readonly otherStale?: readonly number[];
   readonly bootedAt?: number;
   readonly kubeProxyAt?: number;
 }
 
-/** When the node becomes unfit, fit again, and so on. A third Node advertises nothing. */
+/**
+ * Plays the history, and returns the times at which this node starts to send backup routes, stops
+ * again, and so on. A third Node is always Ready, but advertises nothing.
+ */
 async function changesIn(history: History): Promise<number[]> {
   const { own = [], other = [], ownStale = [0], otherStale = [] } = history;
   const { bootedAt = -3600, kubeProxyAt = 0 } = history;

@@ -1,7 +1,13 @@
 /**
- * Decides whether this node is unfit to forward traffic, and should send only backup routes. A
- * wrong verdict withholds no route, but each change makes routers rehash connections. So NotReady
- * alone isn't enough: as in layer 2 mode, it takes evidence that the node's rules go stale.
+ * Decides whether this node probably can't forward traffic. It then sends all its BGP routes as
+ * backup routes, which routers use only if no other node has a better one. There are two reasons:
+ *
+ * - `Booting`: the node has just booted, and kube-proxy has no rules yet.
+ * - `NotReady`: the Node is NotReady, it has lost kube-proxy or the API server so that its rules go
+ *   stale, and another node can take the traffic.
+ *
+ * A wrong decision withholds no route, but each change makes routers rehash connections. That's why
+ * NotReady alone isn't enough, just as in layer 2 mode.
  */
 import type { Informer } from "../../../lib/kube/informer.ts";
 import type { CachedNode } from "../../../lib/kube/strip.ts";
@@ -15,7 +21,10 @@ import { type Instant, isDue, LONG_AGO } from "../../state-machine/machine.ts";
 
 /** A speaker that starts within this time after the kernel is part of the node's boot. */
 const BOOT_MS = 300_000;
-/** The longest wait for kube-proxy after a boot. The node may have another data plane. */
+/**
+ * The longest wait for kube-proxy after a boot. A node with another data plane sends backup routes
+ * for all of this time. With less time, a node with a slow kube-proxy gets traffic too early.
+ */
 const KUBE_PROXY_WITHIN_MS = 30_000;
 /** Time between two checks, while this node boots, is NotReady, or sends backup routes. */
 const CHECK_MS = 500;
@@ -30,6 +39,7 @@ const MESSAGES = {
   Fit: "This node sends its usual routes again",
 } as const;
 
+/** The dependencies of `ForwardingHealth`. */
 export interface ForwardingHealthOptions {
   readonly node: string;
   readonly clock: Clock;
@@ -46,12 +56,13 @@ export interface ForwardingHealthOptions {
   readonly onChange: () => void;
 }
 
+/** Tracks whether this node can forward traffic, or should send only backup routes. */
 export class ForwardingHealth {
   readonly #options: ForwardingHealthOptions;
   #bootEndsAt: Instant = LONG_AGO;
-  /** What `#isUnhealthyNow` has said when it last stayed the same for READINESS_DELAY_MS. */
+  /** The result of `#isUnhealthyNow`, debounced by `READINESS_DELAY_MS`. */
   #isUnhealthy = false;
-  /** While it says something else: when that begins to count. */
+  /** When `#isUnhealthy` changes. Undefined while it agrees with `#isUnhealthyNow`. */
   #changesAt: Instant | undefined;
   #reason: BackupReason | undefined;
   #isRunning = false;
@@ -61,12 +72,12 @@ export class ForwardingHealth {
     this.#options = options;
   }
 
-  /** Why this node sends backup routes. Undefined while it's fit. */
+  /** Why this node sends backup routes. Undefined while it sends its usual routes. */
   get reason(): BackupReason | undefined {
     return this.#reason;
   }
 
-  /** Call it once, when all Nodes are known. */
+  /** Starts the checks. Call it once, when all Nodes are known. */
   start(): void {
     const { clock, uptimeMs } = this.#options;
     if (uptimeMs < BOOT_MS) this.#bootEndsAt = clock.now() + KUBE_PROXY_WITHIN_MS;
@@ -79,6 +90,7 @@ export class ForwardingHealth {
     this.#timer?.cancel();
   }
 
+  /** Checks again if the Node that has changed is this speaker's own. */
   nodeChanged({ metadata }: CachedNode): void {
     if (this.#isRunning && metadata.name === this.#options.node) this.#check();
   }
@@ -105,9 +117,9 @@ export class ForwardingHealth {
   }
 
   /**
-   * A change counts only when it has lasted, in both directions. So a Node that flaps changes no
-   * route, and after an outage of the control plane, the first Node that recovers doesn't get all
-   * traffic.
+   * Updates `#isUnhealthy` once a change has lasted for `READINESS_DELAY_MS`, in both directions.
+   * So a Node that flaps changes no route, and after an outage of the control plane, the first Node
+   * that recovers doesn't get all traffic.
    */
   #debounce(isUnhealthyNow: boolean, now: Instant): void {
     if (isDue(this.#changesAt, now)) this.#isUnhealthy = isUnhealthyNow;
@@ -122,7 +134,8 @@ export class ForwardingHealth {
       return !isNotReady(other) && !hasStaleRules(name) && advertises(name);
     };
     if (!this.#isNotReady || !hasStaleRules(node)) return false;
-    // If the others fail later, they step back too. Returning would only cause another rehash.
+    // Stay unhealthy even if the other nodes fail later. They then send backup routes too, and
+    // returning to the usual routes would only cause another rehash.
     return this.#isUnhealthy || nodes.list().some(canTakeOver);
   }
 

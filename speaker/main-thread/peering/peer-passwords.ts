@@ -8,6 +8,7 @@ import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
 import type { Timer } from "../../../lib/runtime/clock.ts";
 
+/** The dependencies of `PeerPasswords`. `onChange` is called when a password may have changed. */
 export interface PeerPasswordsOptions extends Pick<
   InformerOptions<Secret>,
   "client" | "clock" | "random" | "log"
@@ -26,7 +27,7 @@ export type PeerPassword =
   | { readonly text?: string; readonly problem?: undefined }
   | { readonly problem: string; readonly isLoading?: boolean };
 
-/** What MetalLB expects of a Secret with a password. */
+/** The type that MetalLB requires of a Secret with a password. */
 const PASSWORD_SECRET_TYPE = "kubernetes.io/basic-auth";
 /** A Secret that can't be read within this time is an error of the configuration (milliseconds). */
 const LOAD_WITHIN_MS = 5_000;
@@ -38,9 +39,10 @@ interface WatchedSecret {
   readonly timer: Timer;
 }
 
+/** The TCP MD5 passwords of this node's BGPPeers, from their specs or from Secrets. */
 export class PeerPasswords {
   readonly #options: PeerPasswordsOptions;
-  /** By name of the Secret. */
+  /** The watch of each Secret, by the Secret's name. */
   readonly #watched = new Map<string, WatchedSecret>();
 
   constructor(options: PeerPasswordsOptions) {
@@ -78,6 +80,7 @@ export class PeerPasswords {
     return { informer, dueAt, timer: clock.after(LOAD_WITHIN_MS, onChange) };
   }
 
+  /** The peer's current password, or the reason why it can't be used. */
   passwordOf({ password }: BgpPeer): PeerPassword {
     if (password === undefined) return {};
     if (password.kind === "text") return { text: password.text };

@@ -90,11 +90,14 @@ test.each([
     [GIT, service(25, "Local", "node2"), service(80, "Local", "node3")],
     { localPref: 2, asPathPrepend: 24 },
   ],
-])("ranks the route to a shared IP from a node that %s", (_, services, attributes) => {
-  expect(new Speaker().routes(...services)).toMatchObject([attributes]);
-});
+])(
+  "sets the preference of the route to a shared IP from a node that %s",
+  (_, services, attributes) => {
+    expect(new Speaker().routes(...services)).toMatchObject([attributes]);
+  },
+);
 
-test("while kube-proxy lacks a newcomer, the older Service's nodes keep the better route", () => {
+test("while kube-proxy lacks a new Service, the older one's nodes keep the better route", () => {
   const newer = service(80, "Local", "node1", "node2", "node3");
   const slow = new Speaker();
   const older = service(25, "Local", "node1", "node2");
@@ -137,7 +140,7 @@ test("a backup route stays one until kube-proxy forwards to the new pod", async 
   expect(speaker.routes(GIT, rolling)).toMatchObject([PREFERRED]);
 });
 
-test("an unfit node sends all its routes as backups, and ranks last only within its tier", () => {
+test("an unhealthy node sends backup routes, which lose only among equal penalties", () => {
   const speaker = new Speaker({ aggregationLength: 24 });
   speaker.cannotForward = true;
   const ofBestTier = { localPref: 9, asPathPrepend: 11 };

@@ -22,6 +22,7 @@ import { earliest, type Instant, isDue } from "../../state-machine/machine.ts";
  */
 const TAKEOVER_MS = 1_000;
 
+/** The dependencies of `RouteTiming`. */
 export interface RouteTimingOptions {
   readonly clock: Clock;
   readonly log: Logger;
@@ -30,6 +31,7 @@ export interface RouteTimingOptions {
   readonly onChange: () => void;
 }
 
+/** Delays new BGP routes until kube-proxy has rules, and briefly keeps routes to terminating pods. */
 export class RouteTiming {
   readonly #options: RouteTimingOptions;
   /**
@@ -39,7 +41,7 @@ export class RouteTiming {
   #planned: ReadonlyMap<string, { readonly ip: string; readonly isWaiting: boolean }> = new Map();
   /** For each Service with a pod on this node: since when another node has had a ready pod. */
   #othersSince: ReadonlyMap<string, Instant> = new Map();
-  /** When the next route to a terminating pod has stayed long enough. */
+  /** When the next route to a terminating pod is withdrawn. */
   #endsAt: Instant | undefined;
   #timer: Timer | undefined;
 
@@ -47,7 +49,10 @@ export class RouteTiming {
     this.#options = options;
   }
 
-  /** What this node should announce now. */
+  /**
+   * Returns what this node should announce now. Each call also starts and ends the delays, so pass
+   * all Services.
+   */
   choose(services: readonly ServiceWithEndpoints[], context: BgpContext): BgpAnnouncement[] {
     const now = this.#options.clock.now();
     const served = this.#keepTerminating(services, context.node.name, now);

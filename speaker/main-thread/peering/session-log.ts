@@ -1,6 +1,7 @@
 /** Logs when BGP sessions come up and go down. In between, it logs each problem only once. */
 import type { Logger } from "../../../lib/runtime/log.ts";
 
+/** The facts about one BGP session that its log lines contain. */
 export interface LoggedSession {
   /** Name of the BGPPeer. */
   readonly name: string;
@@ -14,7 +15,10 @@ export interface LoggedSession {
   readonly problem: string | undefined;
 }
 
-/** The most problems that are logged until a session is up again. A router can vary its text. */
+/**
+ * The most different problems that are logged until a session is up again. Without a limit, a
+ * router that varies its error text would fill the log.
+ */
 const MAX_PROBLEMS = 5;
 
 interface LastLine extends LoggedSession {
@@ -22,6 +26,7 @@ interface LastLine extends LoggedSession {
   readonly problems: readonly string[];
 }
 
+/** Remembers what was logged about each BGP session, and logs only changes. */
 export class SessionLog {
   readonly #log: Logger;
   /** The state of each session when it was last logged, by name of the BGPPeer. */
@@ -31,7 +36,11 @@ export class SessionLog {
     this.#log = log;
   }
 
-  /** @param sessions all sessions of this node */
+  /**
+   * Logs the sessions that came up, went down, or have a new problem since the last call.
+   *
+   * @param sessions all sessions of this node. One that is missing counts as ended by this node.
+   */
   logChanges(sessions: readonly LoggedSession[]): void {
     const missing = new Map(this.#logged);
     for (const session of sessions) {

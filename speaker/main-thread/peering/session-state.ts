@@ -11,7 +11,7 @@ import type { PeerPassword } from "./peer-passwords.ts";
 export interface SessionFacts {
   readonly peer: BgpPeer;
   readonly password: PeerPassword;
-  /** Undefined if there is no session, because the password isn't known. */
+  /** The status of the session. Undefined if there is none, because the password isn't known. */
   readonly status: PeerStatus | undefined;
   /** The Node's InternalIPs. */
   readonly nodeAddresses: readonly string[];
@@ -24,7 +24,10 @@ export function familiesOf({ endpoint, dualStackAddressFamily }: BgpPeer): IpFam
     : [endpoint.address.family];
 }
 
-/** For the user: why the session is down, or omits routes. */
+/**
+ * A message for the user that says why the session is down or omits routes. Undefined if there is
+ * no such problem.
+ */
 export function problemOf(facts: SessionFacts): string | undefined {
   const { password, status } = facts;
   if (password.problem !== undefined && password.isLoading !== true) return password.problem;
@@ -46,7 +49,10 @@ function hasUnexpectedSource({ peer, status, nodeAddresses }: SessionFacts): boo
   return nodeAddresses.length > 0 && !nodeAddresses.includes(status.sourceAddress);
 }
 
-/** The status without `node`, `since`, and `bgpStatus`. In a merge patch, null deletes a field. */
+/**
+ * Builds the `status` of a BGPSessionState, without `node`, `since`, and `bgpStatus`. It's sent as
+ * a merge patch, in which null deletes a field.
+ */
 export function sessionState(facts: SessionFacts, bfd: BfdStatus): object {
   const { peer, status } = facts;
   return {

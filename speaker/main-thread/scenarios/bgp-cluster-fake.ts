@@ -22,6 +22,7 @@ export async function startBgpCluster(): Promise<Cluster> {
   return cluster;
 }
 
+/** Stops all speakers, and advances the fake clock until they have finished. */
 export async function stopCluster(cluster: Cluster): Promise<void> {
   const stops = [...cluster.speakers.values()].map((speaker) => speaker.stop());
   await cluster.clock.advance(2_000);

@@ -57,7 +57,7 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
       { node: "node1", bfdStatus: "Up", lastError: "" },
       { bfdStatus: "Down" },
     ]);
-    // The router gets the same time again.
+    // When BFD goes down again, the router gets a new grace period before an error is reported.
     thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: false });
     await cluster.clock.advance(3_000);
     expect(states()[0]).toMatchObject({ node: "node1", bfdStatus: "Down", lastError: "" });

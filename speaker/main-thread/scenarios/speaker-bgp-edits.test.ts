@@ -51,7 +51,7 @@ test.each([
   [{}, { holdTime: "90s", keepaliveTime: "1s", connectTime: "1s" }],
   [{}, { sourceAddress: "172.20.0.11" }],
   [{}, { peerASN: undefined, dynamicASN: "external" }],
-  // The router offers 120 s.
+  // The router offers a hold time of 120 s, so both values negotiate the same one.
   [{ holdTime: "120s" }, { holdTime: "180s" }],
 ])("no session is reset between %j and %j, which mean the same", async (first, second) => {
   await edit(first);
@@ -249,7 +249,7 @@ test("a node without a peer says nothing about backup routes when it boots", asy
 });
 
 test.each([
-  ["steps back", "all it needs", ["NotReady"]],
+  ["sends backup routes", "all it needs", ["NotReady"]],
   ["keeps its routes", "no speaker", []],
   ["keeps its routes", "no network", []],
   ["keeps its routes", "no advertisement", []],
@@ -274,7 +274,7 @@ test.each([
   expect(lines.map(({ fields }) => fields?.["reason"])).toEqual(reasons);
 });
 
-test("a NotReady node steps back without kube-proxy, if a Ready one has a peer", async () => {
+test("a NotReady node without kube-proxy sends backup routes if a Ready one has a peer", async () => {
   const labels = { rack: "a" };
   const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
   const reportedLater = async (): Promise<unknown[]> => {

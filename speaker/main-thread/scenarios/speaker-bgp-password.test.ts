@@ -105,7 +105,7 @@ describe("a speaker whose BGP peer has a password", () => {
       errorSummary: expect.stringContaining("speaker.passwordSecrets"),
     });
     expect(states()[0]).not.toHaveProperty("reason");
-    // Without the reference, the speakers stop asking for the Secret.
+    // Once the BGPPeer no longer names the Secret, the speakers stop asking for it.
     cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec });
     await cluster.clock.advance(1_000);
     const before = cluster.api.calls.length;
@@ -127,7 +127,7 @@ describe("a speaker whose BGP peer has a password", () => {
       bgpStatus: "Idle",
       lastError: "There is no Secret password of type kubernetes.io/basic-auth with a password.",
     });
-    // A file often ends with a line break.
+    // A Secret that was created from a file often ends with a line break.
     cluster.api.put(secrets, {
       metadata: name,
       type: "kubernetes.io/basic-auth",

@@ -223,7 +223,7 @@ describe("a speaker with a BGP peer", () => {
 
   test("ends only the session that has an unexpected error, and says why", async () => {
     const [first, second] = cluster.router.connections;
-    // As if a function had a bug.
+    // Pass something other than bytes, so that the session throws as it would with a bug.
     first?.events.onReceived(undefined as unknown as Uint8Array);
     cluster.router.refusal = "connection refused";
     await cluster.clock.advance(2_000);
@@ -244,7 +244,7 @@ describe("a speaker with a BGP peer", () => {
     expect(missing()).toEqual([undefined, undefined]);
     for (const { events } of router.connections.splice(0)) events.onEnd("connection reset");
     expect(missing()[0]).toMatch(/BGP session/);
-    // A router that is down mustn't stop the update.
+    // A router that stays down must not block a rolling update.
     await clock.advance(READY_WITHIN_MS);
     for (const { events } of router.connections.splice(0)) events.onEnd("connection reset");
     expect(missing()).toEqual([undefined, undefined]);
@@ -267,7 +267,7 @@ describe("a speaker with a BGP peer", () => {
 
   test("deletes the sessions of a node that is down, and it reports them if it's up", async () => {
     const { clock, threads, speakers } = cluster;
-    // Nodes that went down earlier can't do this work.
+    // Add nodes that went down earlier. They must not be chosen to delete the BGPSessionStates.
     for (let index = 0; index < 100; index++) {
       const member = { kind: "member", node: `former${index}` } as const;
       threads.get("node1")?.tell({ ...member, state: "alive", before: undefined });
@@ -386,7 +386,7 @@ describe("a speaker with a BGP peer", () => {
     expect(await move(pod("node1", false), pod("node2", true))).toEqual([true, true]);
     await cluster.clock.advance(1_000);
     expect(announcing()).toEqual([false, true]);
-    // The other node has announced it for long.
+    // If the other node has had a ready pod for a second already, the route ends at once.
     expect(await move(pod("node1", true), pod("node2", true))).toEqual([true, true]);
     await cluster.clock.advance(1_000);
     expect(await move(pod("node1", false), pod("node2", true))).toEqual([false, true]);

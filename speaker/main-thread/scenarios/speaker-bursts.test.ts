@@ -18,7 +18,7 @@ afterEach(async () => {
   await Promise.all(stops);
 });
 
-/** The addresses in each delta that the packet thread of node1 received. */
+/** The addresses in each change of the address table that the packet thread of node1 received. */
 function deltas(): string[][] {
   return (cluster.threads.get("node1")?.tables ?? []).map(({ upsert }) =>
     upsert.map(({ address }) => address),

@@ -3,10 +3,13 @@ import { type Clock, sleep } from "../../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import type { PacketCounters } from "./metrics.ts";
 
-/** How long to wait before the last known counters are used (milliseconds). */
+/** How long a scrape waits for the packet thread, before it uses the last known counters. */
 const TIMEOUT_MS = 1_000;
 
-/** Sends the request with `send`, and receives the response in `onThreadMessage`. */
+/**
+ * Asks the packet thread for its packet counters when the metrics are scraped. It sends the request
+ * with `send`, and receives the response in `onThreadMessage`.
+ */
 export class CountersRequest {
   readonly #clock: Clock;
   readonly #send: () => void;

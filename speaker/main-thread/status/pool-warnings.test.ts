@@ -119,6 +119,6 @@ test.each<[string, Setup, string[]]>([
   const warnings = subject(setup);
   warnings.setInterfaces(link("eth0", cidr, "fe80::1/64"), link("vlan7", "fe80::2/64"));
   expect(warnings.reported()).toEqual(expected);
-  // One node can't tell whether the pool is in the right network.
+  // There is no event, because one node alone can't tell whether the pool is in the right network.
   expect(warnings.events.filter((reason) => reason.endsWith("Network"))).toEqual([]);
 });

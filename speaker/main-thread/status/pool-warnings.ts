@@ -3,8 +3,9 @@
  * or the broadcast address of one of its subnets. Such a warning is an entry in the SpeakerStatus,
  * and an event on the pool.
  *
- * Also reports layer 2 pools outside of this node's subnets, and other pools inside them. Whether
- * that is a problem depends on the other nodes and on BGP, so the diagnosis decides.
+ * The SpeakerStatus also lists layer 2 pools outside of this node's subnets, and other pools inside
+ * them. They get no event here, because whether they're a problem depends on the other nodes and on
+ * BGP. The code in lib/diagnosis/ decides that from the reports of all nodes.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Config, Pool } from "../../../lib/config/config.ts";
@@ -34,15 +35,16 @@ import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import type { SpeakerStatusWriter } from "./writers/speaker-status.ts";
 
 /**
- * Time between two checks, and between two events about a lasting problem (milliseconds). Short
- * enough for the recorder to count a repeated event instead of adding another.
+ * Time between two checks of the pools, and between two events about a lasting problem. It's short
+ * enough for the event recorder to raise the count of the last event instead of creating another.
  */
 export const CHECK_INTERVAL_MS = 300_000;
 /** Time between two checks while there is a warning, so that it ends soon after its cause. */
 const RECHECK_MS = 30_000;
-/** Most gateways of each family to check. A node with BGP can have many. */
+/** The most default gateways of each family to check. A node with BGP can have many. */
 const MAX_GATEWAYS = 8;
 
+/** The dependencies of `PoolWarnings`. */
 export interface PoolWarningsOptions {
   readonly clock: Clock;
   readonly log: Logger;
@@ -58,13 +60,14 @@ export interface PoolWarningsOptions {
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
 }
 
+/** Compares the address pools with this node's addresses, subnets, and gateways. */
 export class PoolWarnings {
   readonly #options: PoolWarningsOptions;
   #timer: Timer | undefined;
   #config: Config | undefined;
-  /** Those that can announce. */
+  /** This node's interfaces that can announce VIPs. */
   #interfaces: readonly NetworkInterface[] = [];
-  /** The addresses on the loopback interface, for which Linux answers ARP on all others too. */
+  /** The IPv4 addresses on the loopback interface. Linux answers ARP for them on every interface. */
   #onLoopback: readonly string[] = [];
   #warnings: readonly PoolWarning[] = [];
   #recordedAt: number | undefined;
@@ -84,7 +87,7 @@ export class PoolWarnings {
     this.recheck();
   }
 
-  /** Call it when the addresses of this node have changed. */
+  /** Checks the last configuration again. Call it when the addresses of this node have changed. */
   recheck(): void {
     if (this.#config !== undefined) this.checkPools(this.#config);
   }
@@ -193,7 +196,8 @@ function poolsOutsideNetworks(
   return [...pools.values()].flatMap(({ name, ranges }): PoolWarning[] => {
     const advertisements = l2Advertisements.filter((each) => each.pools.includes(name));
     const named = advertisements.flatMap((each) => each.interfaces);
-    // The user says that the pool is for a VLAN in which this node has no address.
+    // An L2Advertisement that names an interface without an address is meant for a VLAN in which
+    // this node has no address, so the pool is in the right place.
     const isForVlan = unnumbered.some((each) => named.includes(each.name));
     const outside = ranges.find((range) => isOutside(range, subnets));
     if (outside === undefined || advertisements.length === 0 || isForVlan) return [];
@@ -202,7 +206,10 @@ function poolsOutsideNetworks(
   });
 }
 
-/** Skips /32 and /128 addresses, which don't show which network the interface is in. */
+/**
+ * The subnets of an interface, other than link-local ones. /32 and /128 addresses are skipped,
+ * because they don't show which network the interface is in.
+ */
 function subnetsOf({ addresses = [] }: NetworkInterface): IpRange[] {
   return addresses
     .map(({ address, prefixLength }) => parseCidr(`${address}/${prefixLength}`))

@@ -23,7 +23,7 @@ export class ServiceEvents {
     this.#services = services;
   }
 
-  /** Records that the node has started to announce the Service. `cause` is from `describeMove`. */
+  /** Records that the node has started to announce the Service. `cause` says why its VIP moved. */
   nodeAssigned(key: string, protocol: "layer2" | "bgp", cause?: string): void {
     const node = JSON.stringify(this.#node);
     const announcing = `announcing from node ${node} with protocol "${protocol}"`;

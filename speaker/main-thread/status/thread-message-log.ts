@@ -12,7 +12,10 @@ import type { NetworkInterface } from "../../layer2/network-interface.ts";
 type MemberMessage = Extract<FromPacketThread, { kind: "member" }>;
 type MemberState = MemberMessage["state"];
 
-/** Each state in the metrics and the log. A speaker whose node is down is called "dead" there. */
+/**
+ * The name of each state of another speaker in the metrics and the log. A speaker whose node is
+ * down is called "dead" there.
+ */
 const LABELS = { alive: "alive", away: "away", down: "dead" } as const;
 const EVENTS = { alive: "memberAlive", away: "memberAway", down: "memberDead" } as const;
 const LEAD_REASONS: readonly LeadReason[] = [
@@ -24,20 +27,21 @@ const LEAD_REASONS: readonly LeadReason[] = [
   "GroupMerged",
 ];
 /**
- * Most members whose state is remembered for the gauge. The limit is needed because a speaker runs
- * for months, while nodes come and go.
+ * The most members whose state is remembered for the gauge `herald_members`. The limit is needed
+ * because a speaker runs for months, while nodes come and go.
  */
 const MAX_MEMBERS = 5_000;
 
+/** Turns the messages of the packet thread into log lines and metrics. */
 export class ThreadMessageLog {
   readonly #log: Logger;
   readonly #states = new Map<string, MemberState>();
   readonly #deaths: Counter;
   readonly #taken: Counter<"reason">;
-  /** The interfaces that can announce, as text. */
+  /** The interfaces that could announce at the last report, as text, to notice changes. */
   #usable: string | undefined;
 
-  /** @param hasSpeaker whether the node has a speaker pod */
+  /** Registers the metrics. `hasSpeaker` says whether a node has a speaker pod. */
   constructor(log: Logger, registry: Registry, hasSpeaker: (node: string) => boolean) {
     this.#log = log;
     registerMemberGauge(registry, this.#states, hasSpeaker);

@@ -1,8 +1,8 @@
-/** What the table's reconciler offers to BGP. */
+/** The data that BGP gets from the reconciler of the address table, which already caches it. */
 
 import type { BgpContext, ServiceWithEndpoints } from "../../../lib/placement/bgp-routes.ts";
 
-/** What the speaker knows of the cluster. */
+/** The inputs for this node's BGP routes: the pools, the Node, and the Services. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {
   /**
    * The load balancer Services. The cost grows with their number, so BGP calls this only if the

@@ -16,8 +16,8 @@ import type { Logger } from "../../../lib/runtime/log.ts";
 import type { SharedMetrics } from "../../../lib/server/metrics.ts";
 
 /**
- * Resources often change in bursts, such as one `kubectl apply`. Only the state after a burst is
- * checked (milliseconds).
+ * The delay from a change of a resource to the validation of all. Resources often change in bursts,
+ * such as one `kubectl apply`, and only the state after the burst should be validated.
  */
 const DEBOUNCE_MS = 20;
 /** How often to check whether Services without a pool have moved (milliseconds). */
@@ -26,6 +26,7 @@ const RECHECK_MS = 500;
 /** Maximum number of Services in a message. */
 const MAX_NAMES = 5;
 
+/** The inputs and callbacks of `ConfigReconciler`. */
 export interface ConfigReconcilerOptions {
   readonly clock: Clock;
   readonly log: Logger;
@@ -41,6 +42,7 @@ export interface ConfigReconcilerOptions {
   readonly onProblems: (problems: readonly string[]) => void;
 }
 
+/** Turns the IPAddressPools and L2Advertisements into the speaker's running configuration. */
 export class ConfigReconciler {
   readonly #options: ConfigReconcilerOptions;
   #running: Config | undefined;
@@ -51,12 +53,12 @@ export class ConfigReconciler {
     this.#options = options;
   }
 
-  /** Call this when a resource has changed. All resources are checked soon after. */
+  /** Schedules a validation of all resources. Call it when one of them has changed. */
   changed(): void {
     this.#reconcileIn(DEBOUNCE_MS);
   }
 
-  /** Checks the resources now. */
+  /** Validates the resources now, applies the result if it has changed, and reports the errors. */
   reconcile(): void {
     this.stop();
     const { config: next, errors } = parseConfig(this.#options.resources(), this.#running);

@@ -6,6 +6,7 @@ import type { CachedPod } from "../../../lib/kube/strip.ts";
 
 const NOT_RUNNING: readonly (string | undefined)[] = ["Pending", "Succeeded", "Failed"];
 
+/** The dependencies and the callback of `MetalLbSpeakers`. */
 export interface MetalLbSpeakersOptions extends Pick<
   InformerOptions<Pod>,
   "client" | "clock" | "random" | "log"
@@ -13,12 +14,13 @@ export interface MetalLbSpeakersOptions extends Pick<
   /** Herald's namespace, which it shares with MetalLB. */
   readonly namespace: string;
   /**
-   * Receives the sorted names of the nodes after each change. The list starts empty, without a
-   * call.
+   * Receives the sorted names of the nodes that run a speaker of MetalLB, after each change. It
+   * isn't called for the initial, empty list.
    */
   readonly onNodes: (nodes: readonly string[]) => void;
 }
 
+/** Watches MetalLB's speaker pods, and reports their nodes. */
 export class MetalLbSpeakers {
   readonly #onNodes: MetalLbSpeakersOptions["onNodes"];
   readonly #informers: readonly Informer<CachedPod>[];
@@ -54,7 +56,10 @@ export class MetalLbSpeakers {
   }
 }
 
-/** A pod that is being deleted counts, because it answers until its process ends. */
+/**
+ * Whether the pod is a running speaker of MetalLB. A pod that is being deleted counts, because it
+ * answers ARP until its process ends.
+ */
 function runsMetalLb(pod: Pod): boolean {
   return !NOT_RUNNING.includes(pod.status?.phase) && isMetalLb(pod);
 }

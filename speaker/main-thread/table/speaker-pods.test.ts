@@ -137,7 +137,8 @@ describe("SpeakerPods", () => {
       ["node2", "node3", "node4"].filter((node) => peers.mayRun(node));
     await clock.advance(60_000);
     expect(running()).toEqual(["node2", "node3"]);
-    // From now on, others would advise to open the port to this node.
+    // After this time, a pod that still counted as starting would cause the wrong advice to open
+    // the speakers' port on its node.
     await clock.advance(UNREACHABLE_AFTER_MS.absent - 60_000);
     expect(running()).toEqual(["node2"]);
     await peers.stop();

@@ -17,6 +17,7 @@ import type { Random } from "../../../lib/runtime/random.ts";
 import type { ListedPeer } from "../../election/election-protocol.ts";
 import { UNREACHABLE_AFTER_MS } from "../../election/membership/member-reports.ts";
 
+/** The settings, dependencies, and callback of `SpeakerPods`. */
 export interface SpeakerPodsOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -26,9 +27,9 @@ export interface SpeakerPodsOptions {
   readonly namespace: string;
   /** Kubernetes label selector of the speakers' pods (`--ml-labels`). */
   readonly labels: string;
-  /** Family of the membership sockets. */
+  /** The IP family in which the speakers talk to each other. */
   readonly family: IpFamily;
-  /** Receives the whole list, sorted by node, after each change. The first one can be empty. */
+  /** Receives all other speakers, sorted by node, after each change. The first list can be empty. */
   readonly onPeers: (peers: readonly ListedPeer[]) => void;
 }
 
@@ -93,7 +94,7 @@ export class SpeakerPods {
     return this.#pods().some((pod) => pod.spec?.nodeName === node);
   }
 
-  /** The address at which the other speakers look for the one in this pod. */
+  /** The IP address of the named speaker pod, to which the other speakers send their messages. */
   addressOf(name: string): string | undefined {
     const pod = this.#informer.get(`${this.#options.namespace}/${name}`);
     return pod === undefined ? undefined : addressOf(pod, this.#options.family);
@@ -105,7 +106,10 @@ export class SpeakerPods {
     return pod?.metadata.deletionTimestamp !== undefined;
   }
 
-  /** During a switch with the chart's value `nameOverride`, MetalLB's pods have the same labels. */
+  /**
+   * Herald's speaker pods. MetalLB's pods are filtered out, because they have the same labels
+   * during a migration that uses the chart's value `nameOverride`.
+   */
   #pods(): Pod[] {
     return this.#informer.list().filter((pod) => !isMetalLb(pod));
   }
@@ -173,7 +177,7 @@ function addressOf({ spec, status }: Pod, family: IpFamily): string | undefined 
       const address = parseIpAddress(text);
       if (address.family === family) return formatIpAddress(address);
     } catch {
-      // Not an address. The API server should have refused it.
+      // Skip text that isn't an IP address. The API server should have refused it.
     }
   }
   return undefined;

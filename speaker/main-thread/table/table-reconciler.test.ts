@@ -1,4 +1,4 @@
-/** Which changes cause work. `speaker.test.ts` shows what that work does. */
+/** Tests which changes make the reconciler run. `speaker.test.ts` tests what it then does. */
 import { expect, test } from "vitest";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
 import type { EndpointSlice, Service } from "../../../lib/kube/objects.ts";

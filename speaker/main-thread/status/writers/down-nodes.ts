@@ -1,4 +1,7 @@
-/** Publishes the verdicts of the failure detector, as `downNodes` of this node's SpeakerStatus. */
+/**
+ * Publishes the nodes that the failure detector has declared down, as `downNodes` of this node's
+ * SpeakerStatus.
+ */
 import type { Clock } from "../../../../lib/runtime/clock.ts";
 import {
   type DownNode,
@@ -8,6 +11,7 @@ import {
 import type { FromPacketThread } from "../../../both-threads/thread-protocol.ts";
 import type { SpeakerStatusWriter } from "./speaker-status.ts";
 
+/** Adds a node to `downNodes` when it's declared down, and removes it when it answers again. */
 export class DownNodeReporter {
   readonly #clock: Clock;
   readonly #writer: Pick<SpeakerStatusWriter, "update" | "reconnect">;
@@ -24,8 +28,8 @@ export class DownNodeReporter {
   }
 
   onThreadMessage(message: FromPacketThread): void {
-    // Only the observers of a node report that it's down. Otherwise, one failure would cause a
-    // write from every node.
+    // Only the speakers that probe a node regularly (its observers) report that it's down.
+    // Otherwise, one failure would cause a write from every node of a large cluster.
     if (message.kind === "nodeDown" && message.isObserved) {
       const { node, silentForMs, neverHeard } = message;
       const since = new Date(this.#clock.wallMs() - silentForMs).toISOString();

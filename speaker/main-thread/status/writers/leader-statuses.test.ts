@@ -29,7 +29,7 @@ afterEach(async () => {
   clock = new FakeClock();
 });
 
-/** Stops the first speakers, or all. */
+/** Stops the `count` speakers that started first, or all of them by default. */
 const stop = (count = stops.length): Promise<unknown> =>
   Promise.all(stops.splice(0, count).map((each) => each()));
 
@@ -90,7 +90,7 @@ describe("LeaderStatuses", () => {
   test("creates an object again whose deletion its informer hasn't seen", async () => {
     const speaker = start("node1", SERVICE);
     await clock.advance(5_000);
-    // Only the watches that are open stay silent.
+    // Make the open watches miss the deletion. New requests work again after the second call.
     api.hang(true);
     api.hang(false);
     for (const { metadata } of api.peekAll(serviceL2Statuses)) {

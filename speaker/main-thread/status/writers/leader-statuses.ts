@@ -2,8 +2,8 @@
  * Writes a ServiceL2Status for each Service that this node leads. The leader also deletes the
  * Service's statuses of other nodes, because a node that has failed can't delete its own.
  *
- * An object that keeps coming back belongs to a node that leads the VIP too, in another network.
- * Both objects then stay, and `leaderAmong` chooses between them.
+ * If a deleted object keeps coming back, its node leads the VIP too, in another network. Both
+ * objects then stay, and readers prefer the node that most speakers can reach.
  */
 import { compareText } from "../../../../lib/compare-text.ts";
 import type { Change } from "../../../../lib/kube/informer.ts";
@@ -25,23 +25,27 @@ import {
 
 const HOUR_MS = 3_600_000;
 /**
- * The waits before another node's object is deleted, for each time that it comes back
- * (milliseconds). The last one repeats. The short ones are for a former leader that restores its
- * object while it stops. The long ones are for a second leader that fails one day.
+ * The delays before another node's ServiceL2Status is deleted: the first when it appears, and the
+ * next each time that it comes back. The last delay repeats. The short ones are for a former leader
+ * that restores its object while it stops. The long ones leave the object of a second leader alone,
+ * but still remove it some time after that leader has failed.
  */
 const DELETE_AFTER_MS = [1_000, 2_000, 4_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS] as const;
-/** An object that appears later than this after a deletion hasn't come back (milliseconds). */
+/**
+ * If an object appears within this time after a deletion, it counts as having come back. A later
+ * one starts again with the shortest delay.
+ */
 const COMES_BACK_MS = 60_000;
 
-/** The objects of other nodes for a Service that this node leads. */
+/** The history of other nodes' ServiceL2Statuses for a Service that this node leads. */
 interface OtherLeaderObjects {
-  /** How many have appeared, each soon after a deletion. */
+  /** How many objects have appeared in a row, each soon after the previous one was deleted. */
   count: number;
-  /** When one last appeared or was deleted. */
+  /** When such an object last appeared or was deleted. */
   changedAt: number;
 }
 
-/** An address that this node answers for. */
+/** What a ServiceL2Status says about a VIP that this node leads: since when, why, and where. */
 export interface LedAddress {
   readonly sinceUnixMs: number;
   /** Why this node got the address. */
@@ -56,13 +60,14 @@ export interface LedService {
   readonly isRestricted: boolean;
 }
 
+/** Writes this node's ServiceL2Statuses, and deletes other nodes' for the Services that it leads. */
 export class LeaderStatuses {
   readonly #node: string;
   readonly #statuses: StatusObjects;
   readonly #clock: Clock;
-  /** By Service. */
+  /** The history of other nodes' objects, by Service ("namespace/name"). */
   readonly #otherLeaders = new Map<string, OtherLeaderObjects>();
-  /** The objects of all nodes. */
+  /** The ServiceL2Statuses of all nodes. */
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
 
   constructor(node: string, statuses: StatusObjects, clock: Clock) {
@@ -161,7 +166,7 @@ export function stripLeaderStatus({ metadata, status }: CustomResource): CustomR
   };
 }
 
-/** "namespace/name", from the object's labels. */
+/** The Service that a status object describes, as "namespace/name", from the object's labels. */
 export function serviceOf({ metadata: { labels = {} } }: CustomResource): string | undefined {
   const { [SERVICE_NAMESPACE_LABEL]: namespace, [SERVICE_NAME_LABEL]: name } = labels;
   return namespace === undefined || name === undefined ? undefined : `${namespace}/${name}`;

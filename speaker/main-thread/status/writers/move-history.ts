@@ -6,16 +6,17 @@ import {
 } from "../../../../lib/status/speaker-status.ts";
 
 /**
- * A tenant can move its own Service at will. This limit keeps such moves from pushing those of
- * other Services out of the history.
+ * The most moves of one Service in the history. A tenant can move its own Service at will, and this
+ * limit keeps such moves from pushing those of other Services out.
  */
 export const MAX_MOVES_PER_SERVICE = 10;
 
+/** A bounded list of the latest moves of Services to this node. */
 export class MoveHistory {
-  /** The oldest first. */
+  /** The recorded moves, the oldest first. */
   readonly #moves: { readonly service: string; readonly change: LeaderChange }[] = [];
 
-  /** @param service "namespace/name" */
+  /** Records a move of a Service ("namespace/name"), and drops the oldest one beyond a limit. */
   add(service: string, change: LeaderChange): void {
     const moves = this.#moves;
     const own = moves.filter((move) => move.service === service);

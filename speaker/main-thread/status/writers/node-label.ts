@@ -5,8 +5,8 @@ const MAX_LABEL_LENGTH = 63;
 const DIGEST_LENGTH = 8;
 
 /**
- * The name of a Node can have 253 characters, but the value of a label only 63. A longer name is
- * cut, and gets a digest to keep it unique.
+ * Returns a label value for a Node's name. The name can have 253 characters, but a label value only
+ * 63. A longer name is truncated, and gets a digest to keep it unique.
  */
 export function nodeLabelValue(node: string): string {
   if (node.length <= MAX_LABEL_LENGTH) return node;
