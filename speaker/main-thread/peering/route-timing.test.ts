@@ -143,12 +143,12 @@ test("a backup route stays one until kube-proxy forwards to the new pod", async 
 test("an unhealthy node sends backup routes, which lose only among equal penalties", () => {
   const speaker = new Speaker({ aggregationLength: 24 });
   speaker.cannotForward = true;
-  const ofBestTier = { localPref: 9, asPathPrepend: 11 };
-  expect(speaker.routes(service(80, "Local", "node1"))).toMatchObject([ofBestTier, ofBestTier]);
+  const noPenalty = { localPref: 9, asPathPrepend: 11 };
+  expect(speaker.routes(service(80, "Local", "node1"))).toMatchObject([noPenalty, noPenalty]);
   expect(
     speaker.routes(service(25, "Local", "node2"), service(80, "Local", "node1")),
   ).toMatchObject([
     { length: 32, asPathPrepend: BACKUP.asPathPrepend + 1 },
-    { length: 24, ...ofBestTier },
+    { length: 24, ...noPenalty },
   ]);
 });
