@@ -1,12 +1,15 @@
 /** A table that shows the outages and the cuts of Herald and MetalLB side by side. */
 import type { Figure } from "./figure.ts";
 
-/** Outages that differ by less than two rounds of the client count as equal. */
+/**
+ * Outages that differ by at most this time count as equal. The client connects every 0.2 s, so
+ * that's a difference of up to two of its attempts.
+ */
 const RESOLUTION_SECONDS = 0.45;
 
 /**
- * One row per case, in Markdown. The `metric` of an outage is the load balancer's name, and that of
- * its cuts is `NAME, cuts`.
+ * Formats the figures as a Markdown table with one row per case. The `metric` of an outage is the
+ * load balancer's name, and that of the number of broken connections (cuts) is `NAME, cuts`.
  */
 export function comparisonTable(figures: readonly Figure[]): string {
   const rows = [...Map.groupBy(figures, (figure) => figure.case)].map(([title, ofCase]) => {

@@ -2,7 +2,10 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { CHECKOUT } from "../lab/programs.ts";
 
-/** Runs this program again with `scripts/with-docker`, and exits. In that run, it returns. */
+/**
+ * Makes sure that this program runs where Docker and kind work. The first call runs the program
+ * again under `scripts/with-docker`, and exits with its code. In that second run, the call returns.
+ */
 export function enterDocker(): void {
   if (process.argv.includes("--in-docker")) return;
   const command = [process.execPath, ...process.argv.slice(1), "--in-docker"];

@@ -7,15 +7,15 @@ export interface Figure {
   /** The statistic, for example "mean", "p99", or "median of 5". */
   readonly metric: string;
   readonly value: number;
-  /** "us", "ms", "s", "MB", "1/s". */
+  /** The unit of the value, such as "us", "ms", "s", "MB", or "1/s". */
   readonly unit: string;
   /** Number of samples. */
   readonly samples?: number;
   /** The goal as text, for example "< 100 us". */
   readonly goal?: string;
-  /** The benchmark stopped waiting, so the real value is higher. */
+  /** True if the benchmark stopped waiting, so the real value is higher. */
   readonly gaveUp?: boolean;
-  /** What else went wrong. */
+  /** A remark for the table, such as what else went wrong. */
   readonly note?: string;
 }
 

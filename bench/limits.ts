@@ -17,13 +17,19 @@ import { IMAGE_ENVIRONMENT, memoryOf } from "./process-memory.ts";
 
 const CPU_LIMIT = "100m";
 const FIRST_SERVICES = 100;
-/** A memory limit is this much above the size at rest. */
+/** The share by which the memory limit exceeds what a program uses while it's idle. */
 const HEADROOM = 0.25;
-/** The chart refuses less. A start needs it, for the process that creates a certificate. */
+/**
+ * The lowest memory limit that the chart accepts. A program needs that much at its start, for the
+ * process that creates a certificate.
+ */
 const LEAST_MEBIBYTES = 64;
-/** Until V8 and glibc have returned the memory of a start. */
+/** The wait before memory is measured, in which V8 and glibc return what the start needed. */
 const REST_MS = 30_000;
-/** The lab's logs can be in memory, and would count towards the limit. */
+/**
+ * Flags that suppress most logs. The lab's logs can be on a tmpfs, and would count towards the
+ * limit.
+ */
 const QUIET = ["--log-level=error"];
 const PROGRAMS = { speaker: "speaker-node1", controller: "controller-backend" } as const;
 
@@ -78,7 +84,10 @@ async function underCpuLimit(fleet: Fleet): Promise<void> {
   print({ case: CPU_LIMIT, metric: "times that a speaker was throttled", value: pauses, unit: "" });
 }
 
-/** Measures the programs at rest. Then they restart with a limit a little above that. */
+/**
+ * Measures the memory of the idle programs, restarts them with a limit a little above that, and
+ * counts OOM kills.
+ */
 async function underMemoryLimit(fleet: Fleet): Promise<void> {
   const count = numberOption("services", 3000);
   await fleet.addServices(count);
@@ -92,7 +101,8 @@ async function underMemoryLimit(fleet: Fleet): Promise<void> {
     const { anonymous, rss } = memoryOf(pid);
     const label = `${program}, ${count} Services`;
     print({ case: label, metric: "memory at rest", value: rss, unit: "MB" });
-    // The pages of Node.js's binary are in another cgroup, because other processes have read them.
+    // Only anonymous memory counts. The pages of Node.js's binary are charged to another cgroup,
+    // because other processes have read them first.
     const mebibytes = Math.ceil((anonymous * (1 + HEADROOM) * 1e6) / 2 ** 20);
     const limit = `${Math.max(mebibytes, LEAST_MEBIBYTES)}Mi`;
     return { label: `${label}, ${limit}`, limit, cgroup: new Cgroup(fleet.lab.name, name) };
@@ -109,7 +119,7 @@ async function underMemoryLimit(fleet: Fleet): Promise<void> {
   }
 }
 
-/** An endpoint of every Service fails, and recovers. */
+/** Makes an endpoint of every Service fail, and then recover. */
 async function changeEndpoints(fleet: Fleet): Promise<void> {
   await fleet.setPodReady(false);
   await fleet.setPodReady(true);

@@ -1,4 +1,4 @@
-/** The median. */
+/** The median, which is the mean of the two middle values for an even count. NaN without values. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = Math.floor(sorted.length / 2);

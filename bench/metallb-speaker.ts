@@ -4,7 +4,10 @@ import type { LoadBalancer } from "../test/lab/situations/fixture/testbed.ts";
 
 const METRICS_PORT = 7472;
 
-/** MetalLB's speaker reads the same environment as Herald's, so it runs in the same DaemonSet. */
+/**
+ * How to run MetalLB's speaker in a lab. It reads the same environment as Herald's speaker, so a
+ * patch of the pod template in Herald's DaemonSet is enough.
+ */
 export const METALLB: LoadBalancer = {
   name: "MetalLB",
   template: {
@@ -14,7 +17,8 @@ export const METALLB: LoadBalancer = {
       },
     },
     spec: {
-      // It needs other permissions than Herald's speaker, so it runs as the administrator.
+      // MetalLB needs other permissions than Herald. Without a ServiceAccount, a pod in the lab
+      // runs as the administrator.
       serviceAccountName: null,
       serviceAccount: null,
       containers: [

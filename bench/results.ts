@@ -4,11 +4,15 @@ import type { Figure } from "./figure.ts";
 import { median } from "./median.ts";
 import { RESULTS_FILE, type Stamp } from "./stamp.ts";
 
+/**
+ * One line of the results file: a figure of one run, with the time, commit, and machine of that
+ * run.
+ */
 export interface Recorded extends Figure, Stamp {}
 
-/** The median of all runs that have recorded a figure. `samples` is their sum. */
+/** A figure as the documentation shows it: the median of all its runs. `samples` is their sum. */
 export interface Published extends Figure {
-  /** The best first. In all benchmarks, less is better. */
+  /** All runs of the figure, the best first. In all benchmarks, less is better. */
   readonly runs: readonly Recorded[];
 }
 
@@ -18,7 +22,7 @@ export function recordedFigures(): Recorded[] {
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Recorded);
 }
 
-/** One figure for each case and metric of each benchmark. */
+/** Combines the runs of each benchmark, case, and metric into one figure with their median. */
 export function medianFigures(recorded: readonly Recorded[] = recordedFigures()): Published[] {
   const groups = Map.groupBy(recorded, (each) => `${each.bench}|${each.case}|${each.metric}`);
   return [...groups.values()].flatMap((runs) => {
@@ -26,7 +30,7 @@ export function medianFigures(recorded: readonly Recorded[] = recordedFigures())
     const sorted = runs.toSorted(
       (a, b) => Number(a.gaveUp ?? false) - Number(b.gaveUp ?? false) || a.value - b.value,
     );
-    // With an even number of runs, the remarks are those of the longer one in the middle.
+    // With an even number of runs, `note` and `gaveUp` come from the worse of the two middle runs.
     const middle = sorted[Math.floor(sorted.length / 2)];
     if (middle === undefined) return [];
 

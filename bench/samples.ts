@@ -1,7 +1,7 @@
 import { type Figure, printFigure } from "./figure.ts";
 import { numberOption } from "./options.ts";
 
-/** The runs of one case. */
+/** Collects the values of repeated runs of one benchmark case, and prints their quantiles. */
 export class Samples {
   readonly #bench: string;
   readonly #case: string;
@@ -16,7 +16,7 @@ export class Samples {
     return this.#values.length;
   }
 
-  /** All values of that name. */
+  /** The value with this name from each run. */
   valuesOf(name: string): number[] {
     return this.#values.flatMap((values) => values[name] ?? []);
   }
@@ -35,9 +35,8 @@ export class Samples {
   }
 
   /**
-   * Prints p50, p95 and the maximum of the values of that name.
-   *
-   * @param goals by the same words
+   * Prints p50, p95, and the maximum of the values with this name. `goals` can have a goal for each
+   * of the keys "p50", "p95", and "max".
    */
   printQuantiles(
     name: string,
@@ -64,6 +63,7 @@ export class Samples {
     }
   }
 
+  /** Prints one figure, with the number of runs as its `samples`. */
   print(figure: Omit<Figure, "bench" | "samples" | "goal">, goal: string | undefined): void {
     printFigure({
       bench: this.#bench,

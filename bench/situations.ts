@@ -86,7 +86,8 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
     unit: "",
     samples,
   });
-  // With ECMP, only some connections fail, so the failures can last longer than their sum.
+  // With ECMP, only some connections fail, so the last failure can come later than the total outage
+  // suggests.
   if (BGP_NODE_SITUATIONS.includes(situation)) {
     const value = secondsOf(median.lastFailureMs);
     printFigure({ ...figure, metric: `${name}, last failure`, value });

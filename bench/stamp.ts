@@ -14,7 +14,7 @@ export interface Stamp {
   readonly machine: string;
 }
 
-/** The stamp of a current measurement. */
+/** The current time, commit, and machine, to record with a measurement. */
 export function stampNow(): Stamp {
   return {
     date: new Date().toISOString().slice(0, 16),

@@ -5,10 +5,13 @@
 import { join } from "node:path";
 import { cacheFolder, CHECKOUT, goSourcesSum } from "./programs.ts";
 
-/** The name in a pod spec. It has a tag, so that an existing image is never pulled. */
+/**
+ * The name of the backend image, for a pod spec. Its tag isn't `latest`, so a node that has the
+ * image never tries to pull it.
+ */
 export const BACKEND_IMAGE = "herald.invalid/lab/backend:1";
 
-/** The program in the image, which scripts/setup builds from its sources. */
+/** The path of the program in the backend image. scripts/setup builds it. */
 export function backendProgram(): string {
   return join(
     cacheFolder(),

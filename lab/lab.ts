@@ -26,14 +26,14 @@ export type { Capture } from "./observers/capture.ts";
 export { poll } from "./poll.ts";
 
 /**
- * Default timeout of a command. It's longer than helm had to wait for an API server without CPU
- * time.
+ * The default timeout of a command. It's this long because on a busy machine, Helm has had to wait
+ * for an API server that got no CPU time.
  */
 const COMMAND_BUDGET_MS = 300_000;
-/** Maximum pause of arping on a busy machine. */
+/** Extra time before arping gives up, because a busy machine can pause it. */
 const ARPING_GRACE_SECONDS = 10;
 
-/** The plugin of the user's machine, as `scripts/build.ts` makes it. */
+/** The path of the kubectl plugin, which `scripts/build.ts` builds. */
 const PLUGIN = join(import.meta.dirname, "../dist/kubectl-herald");
 
 /** The result of a command in the lab. */
@@ -46,7 +46,7 @@ export interface CommandResult {
 /** Options for a command in the lab. */
 export interface CommandOptions {
   readonly input?: string;
-  /** Killed after so long; 300 s when left out. */
+  /** Time after which the command is killed. The default is 300 s. */
   readonly timeoutMs?: number;
 }
 
@@ -54,15 +54,19 @@ export interface CommandOptions {
 export interface LabOptions {
   readonly name?: string;
   readonly nodes?: number;
+  /** Whether the lab keeps running after this process has ended. The default is false. */
   readonly persistent?: boolean;
-  /** Time until a silent Node becomes NotReady. The default is 20. */
+  /** Time until a Node that doesn't renew its Lease becomes NotReady. The default is 20 s. */
   readonly nodeGraceSeconds?: number;
   /** More flags for kube-apiserver. */
   readonly apiServerArgs?: readonly string[];
   readonly podNetwork?: PodNetwork;
-  /** Hosts, pods, and Services have no IPv4 addresses. */
+  /** If true, hosts, pods, and Services have no IPv4 addresses. */
   readonly ipv6Only?: boolean;
-  /** Without kube-proxy, nodes answer for VIPs, but forward nothing. The default is true. */
+  /**
+   * Whether the nodes run kube-proxy, as they do by default. Without it, they answer ARP for VIPs,
+   * but forward nothing.
+   */
   readonly kubeProxy?: boolean;
 }
 
@@ -90,8 +94,8 @@ export class Lab {
   /**
    * Starts a lab, and waits until its Nodes are Ready.
    *
-   * @param options By default, `nodes` is 3 and `name` is `lab`. A lab with `stays` continues after
-   *   this process. Others are removed by the next `up` if this process was killed.
+   * @param options By default, `nodes` is 3 and `name` is `lab`. If this process is killed, the
+   *   next `up` with the same name removes the lab, unless it's `persistent`.
    * @throws LabUnavailable when this machine can't run one, or one with this name is running.
    */
   static async up(options: LabOptions = {}): Promise<Lab> {
@@ -175,17 +179,18 @@ export class Lab {
   }
 
   /**
-   * One object as the API has it.
+   * Reads one object from the API server, with kubectl.
    *
-   * @throws Error when there is none.
+   * @throws Error when there is no such object.
    */
   async get(kind: string, namespace: string, name: string): Promise<unknown> {
     return JSON.parse(await this.kubectl(["get", kind, name, "-n", namespace, "-o", "json"]));
   }
 
   /**
-   * What the API has at this path, such as `/api/v1/nodes`. Tests poll with it, because curl needs
-   * far less CPU time than kubectl.
+   * Sends a GET request for a path such as `/api/v1/nodes` to the API server, and returns the
+   * parsed response. Tests poll with this method, because curl needs far less CPU time than
+   * kubectl.
    *
    * @throws Error when the request fails.
    */
@@ -237,10 +242,9 @@ export class Lab {
   }
 
   /**
-   * Sends a request to a backend over a new connection.
+   * Sends an HTTP request from a host over a new connection, and returns the answer of the pod.
    *
-   * @throws Error when there is no answer within 5 s, or it isn't from
-   * one of the lab's backends.
+   * @throws Error when there is no answer within 5 s, or it isn't from one of the lab's pods.
    */
   async curl(host: string, url: string): Promise<BackendAnswer> {
     const result = await this.exec(host, [
@@ -378,77 +382,92 @@ export class Lab {
     });
   }
 
+  /** Simulates a power failure of a node: its link goes down, and all its processes are killed. */
   powerOff(node: string): Promise<void> {
     return this.cluster.powerOff(node);
   }
 
+  /** Stops a node's kubelet from reporting, until `restore`. Pods and kube-proxy continue. */
   stopKubelet(node: string): Promise<void> {
     return this.cluster.stopKubelet(node);
   }
 
+  /** Kills all processes of a node, and deletes its netfilter rules. Its link stays up. */
   killAll(node: string): Promise<void> {
     return this.cluster.killAll(node);
   }
 
+  /** Stops a node's kubelet and kube-proxy, as `systemctl stop k3s-agent` does. Pods continue. */
   stopAgent(node: string): Promise<void> {
     return this.cluster.stopAgent(node);
   }
 
+  /** Stops a node's kube-proxy until `restore`. Its rules stay. */
   stopKubeProxy(node: string): Promise<void> {
     return this.cluster.stopKubeProxy(node);
   }
 
+  /** Kills the speaker of a node with SIGKILL. It then restarts, as a container does. */
   crashSpeaker(node: string): Promise<void> {
     return this.cluster.crashSpeaker(node);
   }
 
+  /** Stops the speaker of a node with SIGTERM. It doesn't start again until `restore`. */
   stopSpeaker(node: string): Promise<void> {
     return this.cluster.stopSpeaker(node);
   }
 
+  /** Pauses the speaker of a node (SIGSTOP) for this time, and returns when it continues. */
   pauseSpeaker(node: string, ms: number): Promise<void> {
     return this.cluster.pauseSpeaker(node, ms);
   }
 
+  /** Drops all packets between a node and the API server, until `restore`. */
   dropApi(node: string): Promise<void> {
     return this.cluster.dropApi(node);
   }
 
+  /** Drops this share of the frames on the links of these hosts, or of all hosts. 0 ends it. */
   lossPercent(percent: number, hosts?: readonly string[]): Promise<void> {
     return this.cluster.lossPercent(percent, hosts);
   }
 
-  /** See `Cluster.silenceSwitch`. */
+  /** Makes the whole switch drop all frames for this time. Returns when the outage has begun. */
   silenceSwitch(ms: number): Promise<void> {
     return this.cluster.silenceSwitch(ms);
   }
 
-  /** See `Cluster.dropMatching`. */
+  /** Makes the switch drop the frames that match one of these nft expressions. `[]` ends that. */
   dropMatching(matches: readonly string[]): Promise<void> {
     return this.cluster.dropMatching(matches);
   }
 
+  /** Blocks all frames between these nodes and the hosts `from`, by default all other hosts. */
   partition(nodes: readonly string[], from?: readonly string[]): Promise<void> {
     return this.cluster.partition(nodes, from);
   }
 
+  /** Ends all faults of a node. With `kubeProxy: false`, a stopped kube-proxy stays stopped. */
   restore(node: string, options?: { readonly kubeProxy: boolean }): Promise<void> {
     return this.cluster.restore(node, options);
   }
 
+  /** Stops the API server and the controller manager, until `startApiServer`. */
   stopApiServer(): Promise<void> {
     return this.cluster.stopApiServer();
   }
 
+  /** Pauses the API server for this time. Its kernel still accepts connections. */
   stallApiServer(ms: number): Promise<void> {
     return this.cluster.stallApiServer(ms);
   }
 
+  /** Starts the API server and the controller manager again, and waits until the API is ready. */
   startApiServer(): Promise<void> {
     return this.cluster.startApiServer();
   }
 
-  /** Returns a function that restores the backup. */
+  /** Backs up etcd, and returns a function that restores the backup. */
   backUpEtcd(): () => Promise<void> {
     return this.cluster.backUpEtcd();
   }
@@ -496,7 +515,7 @@ export class Lab {
       try {
         renameSync(from, join(kept, to));
       } catch {
-        // A lab that failed early has no pods.
+        // The directory doesn't exist, for example because the test captured no frames.
       }
     }
     return kept;

@@ -1,9 +1,9 @@
-/** Description and timeout of a condition. */
+/** How long and how often to check a condition, and how to describe it if the wait times out. */
 export interface PollOptions {
   readonly timeoutMs: number;
   /** Completes the sentence "waited 5 s for ...". */
   readonly what: string;
-  /** Pause between two checks. The default is 200. */
+  /** Pause between two checks. The default is 200 ms. */
   readonly intervalMs?: number;
 }
 

@@ -3,21 +3,21 @@ import { createHash } from "node:crypto";
 import { accessSync, constants, readdirSync, readFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 
-/** The checkout that this file is part of. */
+/** The root directory of the Git checkout that contains this file. */
 export const CHECKOUT = resolve(import.meta.dirname, "..");
 
-/** The Node.js that runs the lab's own programs and Herald's. */
+/** The path of the Node.js that runs the lab's own programs and Herald's. */
 export const NODE = join(CHECKOUT, "node_modules/.bin/node");
 
 /** This machine's architecture, as images and Kubernetes call it. */
 export const ARCHITECTURE = process.arch === "x64" ? "amd64" : process.arch;
 
-/** Kubernetes' version, such as "v1.34.3". */
+/** The version of Kubernetes that the lab runs, such as "v1.34.3". */
 export function kubernetesVersion(): string {
   return versionOf("kubernetes");
 }
 
-/** scripts/setup installs these versions. */
+/** The version of a program that scripts/setup installs, read from that script's source. */
 function versionOf(
   program:
     | "kubernetes"
@@ -35,7 +35,10 @@ function versionOf(
   return version;
 }
 
-/** The reason why the lab can't run on this machine. The message says how to fix it. */
+/**
+ * The error when a lab can't run on this machine, or a command for it is invalid. The message says
+ * how to fix that.
+ */
 export class LabUnavailable extends Error {
   override readonly name = "LabUnavailable";
 }
@@ -57,9 +60,10 @@ const SYSTEM_PROGRAMS = [
   "nsenter",
   "curl",
 ] as const;
-/** Only tests use these. */
+/** Programs with which tests observe the network. A lab also starts without them. */
 const OBSERVER_PROGRAMS = ["arping", "tcpdump"] as const;
 
+/** The name of an external program that the lab or a test runs. */
 export type ProgramName =
   | (typeof KUBERNETES_PROGRAMS)[number]
   | "kube-scheduler"
@@ -68,9 +72,10 @@ export type ProgramName =
   | "helm";
 
 /**
- * Path of a program: KUBEBUILDER_ASSETS wins, then the cache of scripts/setup, then PATH.
+ * The path of a program. It's searched in KUBEBUILDER_ASSETS, then in the cache of scripts/setup,
+ * and then in PATH.
  *
- * @throws LabUnavailable naming the program and what to run.
+ * @throws LabUnavailable when it's missing. The message says how to install it.
  */
 export function programPath(name: ProgramName): string {
   const found = findProgram(name);
@@ -143,7 +148,7 @@ export function oldestMetalLbManifests(): string {
   throw new LabUnavailable("MetalLB's oldest manifests are missing. Run 'scripts/setup peers'.");
 }
 
-/** Where `findProgram` looks, first one first. */
+/** The directories in which `findProgram` looks for a program, in order. */
 export function searchedFolders(name: ProgramName): string[] {
   const assets = process.env["KUBEBUILDER_ASSETS"];
   const folders = assets === undefined || assets === "" ? [] : [assets];
@@ -202,12 +207,18 @@ export function checkLabPossible(): void {
   }
 }
 
-/** PATH with the directories that hold network programs, which a user's PATH may leave out. */
+/**
+ * The value of PATH, plus the sbin directories, which have the network programs, and which a user's
+ * PATH may leave out.
+ */
 export function searchPath(): string {
   return [process.env["PATH"] ?? "", "/usr/local/sbin", "/usr/sbin", "/sbin"].join(delimiter);
 }
 
-/** The directory that every clone shares. `bin` has programs. */
+/**
+ * The directory where scripts/setup keeps what it downloads and builds, with the programs in `bin`.
+ * All clones of the repository share it.
+ */
 export function cacheFolder(): string {
   const home = process.env["HOME"] ?? "/root";
   return (
@@ -217,8 +228,8 @@ export function cacheFolder(): string {
 }
 
 /**
- * A name for a program that is built from our own sources. It changes with the sources.
- * scripts/setup computes the same name.
+ * A short hash of the sources of a Go module in this repository. It's part of the name of the built
+ * program's directory, so a change causes a new build. scripts/setup computes the same hash.
  */
 export function goSourcesSum(folder: string): string {
   const files = readdirSync(folder);

@@ -1,6 +1,6 @@
 /** Herald's resources for tests, in JSON, which is valid YAML. */
 
-/** A pool with these ranges and CIDRs. `spec` adds further fields. */
+/** The manifest of an IPAddressPool with these ranges and CIDRs. `spec` adds further fields. */
 export function pool(
   name: string,
   addresses: readonly string[],
@@ -9,12 +9,12 @@ export function pool(
   return resource("IPAddressPool", name, { addresses, ...spec });
 }
 
-/** An L2Advertisement with this spec. If it's empty, it's for all pools and nodes. */
+/** The manifest of an L2Advertisement. With an empty spec, it applies to all pools and nodes. */
 export function advertisement(name: string, spec: Readonly<Record<string, unknown>> = {}): string {
   return resource("L2Advertisement", name, spec);
 }
 
-/** Selects one node by its name. */
+/** A label selector that matches one node by its name. */
 export function nodeNamed(node: string): unknown {
   return { matchLabels: { "kubernetes.io/hostname": node } };
 }

@@ -12,7 +12,10 @@ const common = {
   metafile: true,
 } as const;
 
-/** The first statement of the script. Its syntax must work in old versions of Node.js. */
+/**
+ * The first statement of the plugin's script, which exits if Node.js is too old. Its syntax must
+ * work in old versions of Node.js.
+ */
 const NEEDS_NODE_22 =
   'if (process.versions.node.localeCompare("22.19", "en", { numeric: true }) < 0) { ' +
   'console.error("kubectl herald needs Node.js 22.19 or later, but this is " + process.version + ' +
@@ -20,7 +23,8 @@ const NEEDS_NODE_22 =
   "process.exit(2); }";
 
 /**
- * Writes the script. It needs Node.js 22.19 or later, as client-node's dependency undici does.
+ * Bundles the plugin into an executable script. That needs Node.js 22.19 or later, as client-node's
+ * dependency undici does.
  *
  * @returns esbuild's lists of the files in the page and in the script
  */
@@ -32,8 +36,8 @@ export async function buildPlugin(outfile: string): Promise<Metafile[]> {
     define: { HERALD_PAGE: JSON.stringify(page.files) },
     outfile,
     platform: "node",
-    // Whether Node treats a file without an extension as CommonJS depends on the package.json above
-    // it. This works both ways.
+    // Whether Node treats a file without an extension as CommonJS or as an ES module depends on the
+    // package.json above it. The banner defines `require`, so that the script works as both.
     target: "node22",
     banner: {
       js:

@@ -5,32 +5,36 @@ import { join, resolve } from "node:path";
 import { kubernetesVersion, programPath } from "../lab/programs.ts";
 
 const root = resolve(import.meta.dirname, "..");
+/** The directory of Herald's Helm chart. */
 export const CHART = join(root, "charts/herald");
 
 /** Timeout for helm in milliseconds. Rendering takes a tenth of a second. */
 const TIMEOUT_MS = 60_000;
 const MAX_OUTPUT = 16 * 1024 * 1024;
 
+/** The inputs of `helm template`. */
 export interface RenderOptions {
   /** Text of a values file, YAML or JSON. */
   readonly values?: string;
   readonly release?: string;
   readonly namespace?: string;
-  /** The default is the version of the tests' clusters. */
+  /** The version of Kubernetes to render for. The default is that of the tests' clusters. */
   readonly kubeVersion?: string;
 }
 
+/** The result of rendering the chart: its manifests, or why Helm or the chart refused. */
 export type Rendering =
   | { readonly kind: "rendered"; /** YAML documents. */ readonly text: string }
   /** The error message of helm, without "Error: ". */
   | { readonly kind: "refused"; readonly message: string };
 
-/** The version, which is defined in package.json. */
+/** Herald's version, from package.json. */
 export function packageVersion(): string {
   return (JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string })
     .version;
 }
 
+/** The exit code and the output of a helm command. */
 export interface HelmResult {
   readonly code: number;
   readonly stdout: string;
@@ -64,7 +68,7 @@ export function renderChart({
   namespace = "metallb-system",
   kubeVersion = kubernetesVersion(),
 }: RenderOptions = {}): Rendering {
-  // Our own build of helm doesn't know the version of Kubernetes.
+  // Always pass --kube-version, because a helm that is built from its Go module has no default.
   const { code, stdout, stderr } = helm(
     [
       "template",

@@ -20,7 +20,7 @@ const replaced: readonly { readonly filter: RegExp; readonly contents: string }[
     filter: /^\.\/middleware\.js$/,
     contents: unavailable(["setHeaderMiddleware"], "client-node's own API clients are"),
   },
-  // Dispatchers for the same clients.
+  // The HTTP dispatchers of client-node's generated API clients.
   {
     filter: /^undici$/,
     contents: unavailable(["Agent", "ProxyAgent"], "client-node's own API clients are"),

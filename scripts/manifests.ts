@@ -13,7 +13,10 @@ import { packageVersion, renderChart } from "./chart-render.ts";
 
 const NAMESPACE = "metallb-system";
 
-/** Speakers use the host's network and NET_RAW. Stricter levels don't allow this. */
+/**
+ * The Namespace, with the Pod Security level `privileged`. Speakers use the host's network and
+ * NET_RAW, which stricter levels don't allow.
+ */
 const NAMESPACE_DOCUMENT = `apiVersion: v1
 kind: Namespace
 metadata:

@@ -18,7 +18,7 @@ const architecture = process.arch === "x64" ? "amd64" : process.arch;
 const name = `kubectl-herald_${system}_${architecture}.tar.gz`;
 const program = isWindows ? "kubectl-herald.exe" : "kubectl-herald";
 
-// See github.com/nodejs/node/issues/62893.
+// Node.js can't build such a program for Intel Macs. See github.com/nodejs/node/issues/62893.
 if (system === "darwin" && architecture === "amd64") {
   console.error(
     "plugin: Node.js can't build a single executable for Intel Macs. " +
@@ -49,7 +49,7 @@ try {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** It's beside node.exe on Windows, and beside the directory `bin` elsewhere. */
+/** The path of Node.js's license: beside node.exe on Windows, and beside `bin` elsewhere. */
 function nodeLicense(): string {
   const path = join(process.execPath, isWindows ? ".." : "../..", "LICENSE");
   if (existsSync(path)) return path;

@@ -11,15 +11,24 @@ import { join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "..");
 
-/** Text that readers see today, and then a comment with the text that replaces it. */
+/**
+ * Matches a passage that changes on publication: the text that readers see today, and then an HTML
+ * comment with the text that replaces it.
+ */
 const PASSAGE = /<!-- until published -->(?:(?!<!--).)*<!-- once published\s((?:(?!<!--).)*?)-->/gs;
 const MARKER = /<!--\s*(until|once)\b/;
-/** Where a chart or an image comes from. `make deploy REGISTRY=...` names the reader's own. */
+/**
+ * Matches the placeholders for the registry of Herald's chart and image. It doesn't match `make
+ * deploy REGISTRY=...`, which names the reader's own registry.
+ */
 const REGISTRY = /(?<=oci:\/\/|repoURL: )(REGISTRY|ghcr\.io\/your-name)|ghcr\.io\/OWNER/g;
 /** The name of a user or an organization on GitHub. */
 const ACCOUNT = /^[a-z\d][a-z\d-]{0,38}$/i;
 
-/** Many people read the README's source, so it has no such comments. These texts change in it. */
+/**
+ * The replacements for the README, as pairs of the old and the new text. Unlike other pages, the
+ * README has no HTML comments for them, because many people read its source.
+ */
 const README_CHANGES = [
   [
     "Clone this repository, and run this command in it:\n\n```sh\n",

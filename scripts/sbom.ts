@@ -49,7 +49,11 @@ function readPackage(path: string): Package {
   return JSON.parse(readFileSync(path, "utf8")) as Package;
 }
 
-/** @param origin the type and namespace of the package URL */
+/**
+ * Describes a package as a CycloneDX component.
+ *
+ * @param origin the type and namespace of the package URL
+ */
 function component(origin: string, { name, version, license }: Package): object {
   const purl = `pkg:${origin}/${name.replace("@", "%40")}@${encodeURIComponent(version)}`;
   const licenses = license === undefined ? [] : [{ expression: license }];

@@ -12,7 +12,7 @@ import { basename, join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ARCHITECTURE, kubernetesVersion } from "../lab/programs.ts";
 
-/** Most parts of the setup refuse to run elsewhere. */
+/** Runs a test only on Linux, because most parts of the setup refuse to run elsewhere. */
 const onLinux = test.skipIf(process.platform !== "linux");
 
 const PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-proxy", "kubectl"];

@@ -22,7 +22,10 @@ import { Samples, wantedRuns } from "../samples.ts";
 /** An outage is over after this time without a failure, in which the client sends 125 requests. */
 const QUIET_MS = 5_000;
 
-/** Three of five starts of the controllers give a suitable choice of API servers. */
+/**
+ * How often the controllers may be restarted until they connect to suitable API servers. They
+ * choose at random, and three of five starts give a suitable choice.
+ */
 const MAX_RESTARTS = 15;
 const CONTROLLERS = [
   "--namespace=metallb-system",
@@ -35,7 +38,7 @@ interface ApiConnection {
   readonly apiServer: string | undefined;
 }
 
-/** What the node runs, besides an API server, an etcd member, and one pod of each workload. */
+/** What the failing node runs, besides an API server, etcd, and a pod of each workload. */
 interface Role {
   readonly title: string;
   readonly goal: string;
@@ -100,7 +103,11 @@ try {
   await KindLab.remove();
 }
 
-/** @param prepare returns the node that loses power */
+/**
+ * Powers a node off `count` times while a client sends requests, and prints the quantiles.
+ *
+ * @param prepare sets up one run, and returns the node that loses power
+ */
 async function measure(
   title: string,
   { count, goal = "to compare" }: { readonly count: number; readonly goal?: string },
@@ -126,7 +133,10 @@ async function measure(
   samples.printQuantiles("gap", { what: "all requests fail for", unit: "ms" });
 }
 
-/** If the role allows it, the node also runs Herald's active controller. */
+/**
+ * Chooses the node that will fail, and gives it the role and the VIP. If the role allows it, that
+ * is the node with Herald's active controller.
+ */
 async function prepareHerald(role: Role): Promise<string> {
   await expectMembers(lab);
   const manager = await activeControllerManager(lab);
@@ -139,8 +149,8 @@ async function prepareHerald(role: Role): Promise<string> {
 }
 
 /**
- * Every controller that survives is connected to the node's API server. Each connects to a random
- * one, so the controllers restart until there is such a node.
+ * Chooses the node that will fail, so that all controllers on other nodes are connected to its API
+ * server. Each connects to a random one, so the controllers restart until there is such a node.
  */
 async function prepareControllersServer(): Promise<string> {
   for (let attempt = 0; attempt < MAX_RESTARTS; attempt++) {
@@ -160,8 +170,9 @@ async function prepareControllersServer(): Promise<string> {
 }
 
 /**
- * As with Herald, the node doesn't run the active kube-controller-manager, whose loss would delay
- * NotReady. MetalLB's VIP can't be moved, so a reboot moves the manager instead.
+ * Prepares the node that has MetalLB's VIP to fail. As with Herald, it must not run the active
+ * kube-controller-manager, whose loss would delay NotReady. MetalLB's VIP can't be moved, so a
+ * reboot moves the manager instead.
  */
 async function prepareMetalLb(role: Role): Promise<string> {
   const victim = await lab.answerer(INGRESS_VIP);
@@ -183,8 +194,10 @@ async function prepareMetalLb(role: Role): Promise<string> {
 }
 
 /**
- * Each Traefik pod watches a random API server. In one of three failures, the pod that has the VIP
- * afterwards is blind, because it watched the node that failed.
+ * Installs Traefik without the guide's settings, and chooses the node that will fail. Each Traefik
+ * pod watches a random API server. In one of three failures, the pod that has the VIP afterwards is
+ * "blind": it watched the node that failed, and misses changes of endpoints. `isBlind` selects that
+ * case.
  */
 function prepareDefaults(isBlind: boolean): Promise<string> {
   return eventually(
@@ -215,7 +228,11 @@ async function deleteTraefik(): Promise<void> {
   await lab.kubectl(["delete", ...workloads, "--ignore-not-found", "--cascade=foreground"]);
 }
 
-/** @param selection the arguments of `kubectl get pods` */
+/**
+ * Finds the API server to which each selected pod is connected, in its node's conntrack table.
+ *
+ * @param selection the arguments of `kubectl get pods`
+ */
 async function connectionsOf(selection: readonly string[]): Promise<ApiConnection[]> {
   const columns = "--output=custom-columns=:.spec.nodeName,:.status.podIP";
   const pods = await lab.kubectl(["get", "pods", ...selection, columns, "--no-headers"]);
@@ -247,7 +264,7 @@ function moveVip(node: string): Promise<void> {
   );
 }
 
-/** With `--logs`: what Herald logged on the other nodes, in milliseconds after the power cut. */
+/** Prints what Herald logged on the other nodes, with the milliseconds since the power failure. */
 async function printLogs(victim: string, offAt: number): Promise<void> {
   for (const node of lab.nodes.filter((each) => each !== victim)) {
     const text = await lab.onNode(node, ["sh", "-c", "cat /var/log/pods/*_herald-*/*/*.log"]);

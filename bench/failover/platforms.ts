@@ -1,6 +1,7 @@
 /**
- * Does a failover take longer with IPVS, a VLAN, or a bond? A node on Debian's kernel gets each
- * setup in turn. A dual-stack Service fails over between this node and an ordinary one.
+ * Does a failover take longer with IPVS, a VLAN, or a bond? A node on Debian's kernel (the guest)
+ * gets these setups one after another. A dual-stack Service fails over between this node and an
+ * ordinary one.
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,13 +19,16 @@ import { Samples, quantile, wantedRuns } from "../samples.ts";
 const VIPS = { IPv4: "172.20.250.1", IPv6: "fd00:20::250:1" } as const;
 type Family = keyof typeof VIPS;
 const FAMILIES = ["IPv4", "IPv6"] as const;
-/** The other node that can lead. The third one only provides the quorum. */
+/** The only node besides the guest that can lead. The third node only provides the quorum. */
 const PARTNER = "node2";
 /** Time for a node that has returned to catch up. A random part avoids the rhythm of the probes. */
 const REST_MS = { least: 1_000, random: 400 } as const;
-/** By this time, a fault has begun to show, if it ever does. */
+/** The wait after starting a fault. By then, its effect on the client has begun, if it has any. */
 const EFFECT_MS = 500;
-/** The probe interval. How soon a failure is noticed varies by this much. */
+/**
+ * How much slower than the baseline a failover may be. It's the speakers' probe interval, because
+ * the time until they notice a failure varies by that much.
+ */
 const TOLERANCE_MS = 300;
 
 interface Setup {
@@ -33,7 +37,10 @@ interface Setup {
   build(guest: Guest): Promise<void>;
 }
 
-/** The first one is the baseline. IPVS comes last, because kube-proxy leaves its rules behind. */
+/**
+ * The network setups to compare. The first one is the baseline. IPVS comes last, because kube-proxy
+ * leaves its rules behind.
+ */
 const SETUPS: readonly Setup[] = [
   { name: "Plain interface", build: usePlainCard },
   { name: "VLAN", build: useVlan },
@@ -52,7 +59,7 @@ async function usePlainCard(guest: Guest): Promise<void> {
   await guest.setAddressesOn("eth0");
 }
 
-/** The node's network is a tagged VLAN on its cable. */
+/** Puts the guest's addresses on a tagged VLAN of its only interface. */
 async function useVlan(guest: Guest): Promise<void> {
   await guest.replaceCards(1);
   await guest.ipOnSwitch(
@@ -160,7 +167,7 @@ async function measure(lab: Lab, guest: Guest, { setup, from, to, cable }: Resul
       from.add(await failOver(GUEST, PARTNER));
       to.add(await failOver(PARTNER, GUEST));
     }
-    // The cables take turns, so that the active one of an active-backup bond is pulled each time.
+    // Alternate between the cables, so that an active-backup bond loses its active one each time.
     for (let pull = 0; cable.count < pulls; pull += 1) {
       const port = `port${pull % 2}`;
       cable.add(await client.gapsAfter(() => guest.ipOnSwitch(`link set ${port} down`)));

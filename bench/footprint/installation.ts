@@ -52,13 +52,16 @@ interface Manifest {
   };
 }
 
-/** A probe of the chart, for one pod. */
+/** A liveness or readiness probe of one pod. `namespace` is the network namespace of its node. */
 export interface Probe extends HttpProbe {
   readonly namespace: string;
   readonly periodSeconds: number;
 }
 
-/** Resolves when every VIP and every probe answers. */
+/**
+ * Installs the product with a pool and ten Services, and waits until every VIP and every probe
+ * answers. Returns the probes of all its pods.
+ */
 export async function install(lab: Lab, product: Product): Promise<Probe[]> {
   const manifests = render(product);
   const apply = (items: readonly unknown[]): Promise<string> =>
@@ -90,7 +93,7 @@ export async function install(lab: Lab, product: Product): Promise<Probe[]> {
   return probes;
 }
 
-/** @throws AssertionError if a pod has crashed, because its figures would mean nothing */
+/** Asserts that no pod of the product has restarted, which would spoil its figures. */
 export async function expectNoRestarts(lab: Lab): Promise<void> {
   const counts = "--output=jsonpath={.items[*].status.containerStatuses[*].restartCount}";
   const restarts = await lab.kubectl(["get", "pods", HERE, counts]);
@@ -111,7 +114,10 @@ function render({ release, chart, values }: Product): Manifest[] {
   return loadAll(text).filter((each) => each !== null) as Manifest[];
 }
 
-/** Makes the lab run the pods of a workload. Other objects stay as they are. */
+/**
+ * Changes a Deployment or DaemonSet of the chart so that the lab's kubelet simulator can run its
+ * pods. Other objects stay as they are.
+ */
 function adapt(lab: Lab, product: Product, original: Manifest): Manifest {
   const manifest = structuredClone(original);
   const template = manifest.spec?.template;
@@ -131,7 +137,8 @@ function adapt(lab: Lab, product: Product, original: Manifest): Manifest {
     [pods.OVERRIDES_ANNOTATION]: JSON.stringify(Object.fromEntries(overrides)),
   };
 
-  // The lab finds Herald's port by itself, and knows no names of ports.
+  // The kubelet simulator finds Herald's health port by itself. For MetalLB, it needs a port
+  // number, because it can't resolve the name of a port.
   const probe = container.readinessProbe;
   if (probe === undefined || product.release === "herald") container.readinessProbe = undefined;
   else probe.httpGet.port = portOf(container, probe);

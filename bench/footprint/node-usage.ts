@@ -9,6 +9,7 @@ const FROM_FILE = 1n << 61n;
 const FRAME = (1n << 55n) - 1n;
 const PAGE_BYTES = Number(execFileSync("getconf", ["PAGESIZE"], { encoding: "utf8" }));
 
+/** What the load balancer's processes on one node use together. */
 export interface NodeUsage {
   /**
    * The resident pages of all processes, each counted once (MB). On a real node, this is the sum of
@@ -17,13 +18,17 @@ export interface NodeUsage {
   readonly pss: number;
   /** The part of `pss` that the kernel can't reclaim. */
   readonly anonymous: number;
-  /** Since the start, with the children that have ended. */
+  /** The CPU time since the processes started, including that of their children that have ended. */
   readonly cpuSeconds: number;
   /** The name of each process. */
   readonly programs: readonly string[];
 }
 
-/** @param namespace the node's network namespace */
+/**
+ * Measures the processes of all pods on a node.
+ *
+ * @param namespace the node's network namespace
+ */
 export function usageOf(namespace: string): NodeUsage {
   const pids = execFileSync("ip", ["netns", "pids", namespace], { encoding: "utf8" });
   const pages = new Map<bigint, { isAnonymous: boolean }>();
@@ -32,7 +37,8 @@ export function usageOf(namespace: string): NodeUsage {
 
   for (const pid of pids.trim().split("\n").map(Number)) {
     try {
-      // The lab sets this variable for pods, and their children inherit it.
+      // Count only the processes of pods: the lab sets this variable for them, and their children
+      // inherit it.
       if (!readFileSync(`/proc/${pid}/environ`, "utf8").includes("METALLB_POD_NAME=")) continue;
       cpuSeconds += cpuSecondsOf(pid, { withChildren: true });
       programs.push(readFileSync(`/proc/${pid}/comm`, "utf8").trim());

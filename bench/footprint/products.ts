@@ -10,9 +10,10 @@ import { metalLbImages, metalLbVersion } from "../../test/peers/metallb/images.t
 import { metalLbChart } from "../../test/peers/metallb/installation.ts";
 import { HERALD, METALLB_DEFAULT, METALLB_WITHOUT_FRR } from "./cases.ts";
 
+/** One of the two programs that both Herald and MetalLB consist of. */
 export type Component = "controller" | "speaker";
 
-/** Changes to `entryPoint`, the command that runs a pod. */
+/** What to add to the command with which the lab starts a pod's container. */
 export interface LaunchOptions {
   /** The name of the program, if the container's arguments don't start with it. */
   readonly program?: string;
@@ -20,24 +21,33 @@ export interface LaunchOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** A load balancer in one configuration, with its Helm chart. */
 export interface Product {
   readonly name: string;
   readonly release: string;
   readonly chart: string;
   /** The differences from the chart's defaults, as options of Helm. */
   readonly values: readonly string[];
+  /** Says how to start one of the product's programs on a node of the lab. */
   launch(lab: Lab, component: Component, node: string): LaunchOptions;
   /** Writes the files of volumes, as a kubelet would. */
   mount?(lab: Lab): Promise<void>;
 }
 
-/** A controller of the lab uses its node's network, so it needs other ports than a speaker. */
+/**
+ * The port of a controller's probes. In the lab, a controller uses its node's network, so it needs
+ * other ports than a speaker.
+ */
 export const CONTROLLER_PROBE_PORT = 17473;
 
 /** Where in TMPDIR MetalLB's webhooks read their certificate, whatever `--cert-dir` says. */
 const CERTS = "k8s-webhook-server/serving-certs";
 
-/** @throws LabUnavailable if a program is missing */
+/**
+ * The products to compare: Herald, and MetalLB with and without FRR.
+ *
+ * @throws LabUnavailable if a program is missing
+ */
 export function products(): Product[] {
   const herald: Product = {
     name: HERALD,

@@ -58,7 +58,8 @@ const lab = await KindLab.up();
 try {
   for (const variant of chosen(VARIANTS, "only")) {
     await variant.install();
-    // The entries of an earlier variant would stay for two minutes.
+    // Delete Herald's nftables table, or the entries of an earlier variant would stay for two
+    // minutes.
     for (const node of lab.nodes) await lab.exec(node, ["nft", "delete", "table", "ip", "herald"]);
     await installIngress(lab, {
       ...(isDaemonSet ? {} : { replicas: 2 }),
@@ -74,7 +75,10 @@ try {
   await KindLab.remove();
 }
 
-/** The value is always given, because an upgrade without values keeps the earlier ones. */
+/**
+ * Installs or upgrades Herald. It sets `connectionDraining` even to false, because an upgrade
+ * without values keeps the earlier ones.
+ */
 function installHerald(connectionDraining: boolean): Promise<void> {
   return lab.startHerald({ values: { speaker: { connectionDraining } } });
 }
@@ -94,7 +98,8 @@ async function measure(name: string, goal: string, work: () => Promise<void>): P
   const load = { addresses: [INGRESS_VIP], timeoutMs: 5000 };
   const [short, long] = await Promise.all([
     Traffic.start(lab, { ...load, perSecond: 10 }),
-    // It returns when its first connection ends. From then on, the same number is always open.
+    // Connections that last for 8 s. `start` returns when the first one ends, and from then on, the
+    // same number is always open.
     Traffic.start(lab, { ...load, perSecond: 2.5, requests: 17, pauseMs: 500 }),
   ]);
   await work();
@@ -129,7 +134,10 @@ async function updateTwice(): Promise<void> {
   }
 }
 
-/** The VIP's leader is next whenever it still needs its reboot, which is the worst order. */
+/**
+ * Drains and reboots each node. It picks the VIP's leader whenever that node hasn't rebooted yet,
+ * which is the worst order.
+ */
 async function rebootAll(): Promise<void> {
   const waiting = new Set(lab.nodes);
   while (waiting.size > 0) {

@@ -11,14 +11,17 @@ import { openClient } from "../../test/netns/veth-pair.ts";
 import type { Testbed } from "./testbed.ts";
 
 /**
- * Every request costs each speaker CPU time. So the client sends few at once, and only continues
- * without a pause if all were answered.
+ * The number of ARP requests that the client sends at once. It's small, because every request costs
+ * each speaker CPU time. The next batch follows when all are answered, or after `PAUSE_MS`.
  */
 const BATCH = 32;
 const PAUSE_MS = 100;
 const TIMEOUT_MS = 600_000;
 
-/** Drops broadcasts. Thousands of gratuitous ARPs would push the replies out of the buffer. */
+/**
+ * A BPF filter that drops broadcasts. Otherwise, thousands of gratuitous ARPs would push the
+ * replies out of the socket's buffer.
+ */
 const UNICAST_ONLY = [
   { code: LOAD_HALF, jt: 0, jf: 0, k: 0 },
   { code: JUMP_IF_EQUAL, jt: 1, jf: 0, k: 0xffff },
@@ -27,7 +30,7 @@ const UNICAST_ONLY = [
 ];
 
 /**
- * Returns when the last VIP answered, in milliseconds since the epoch.
+ * Sends ARP requests until each VIP has answered, and returns that time (Unix milliseconds).
  *
  * @throws Error after ten minutes
  */
@@ -52,7 +55,10 @@ function openSocket(namespace: string): PacketSocket {
   return inNetworkNamespace(namespace, () => openArpSocket(index, UNICAST_ONLY));
 }
 
-/** Asks for the first VIPs of the set. Removes those that answer, and moves the others last. */
+/**
+ * Sends ARP requests for the first VIPs of `silent`. Removes those that answer from the set, and
+ * moves the others to its end.
+ */
 async function askSome(socket: PacketSocket, client: Host, silent: Set<string>): Promise<void> {
   const batch = silent.values().take(BATCH).toArray();
   for (const vip of batch) {

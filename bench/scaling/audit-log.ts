@@ -43,6 +43,7 @@ const POLICY = {
   omitStages: ["RequestReceived"],
 };
 
+/** Configures the API server's audit log, and reads the requests from it. */
 export class AuditLog {
   /** The flags with which the API server writes this log. */
   readonly apiServerArgs: readonly string[];
@@ -52,7 +53,11 @@ export class AuditLog {
   #requests: Request[] = [];
   #bytesRead = 0;
 
-  /** @param userGroups whose requests to log. If it's empty, everybody's. */
+  /**
+   * Writes the audit policy to the directory, where the log goes too.
+   *
+   * @param userGroups the groups whose requests are logged. If it's empty, all requests are.
+   */
   constructor(folder: string, userGroups: readonly string[] = ["system:serviceaccounts"]) {
     const policy = join(folder, "audit-policy.json");
     writeFileSync(
@@ -67,7 +72,7 @@ export class AuditLog {
     ];
   }
 
-  /** Call it while no API server runs. */
+  /** Deletes the log, and forgets its requests. Call it only while no API server runs. */
   clear(): void {
     rmSync(this.#path, { force: true });
     this.#requests = [];

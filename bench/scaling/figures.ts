@@ -1,13 +1,17 @@
 /** What the benchmark measures, and how its figures are named. */
 import type { Figure } from "../figure.ts";
 
+/** The load balancers that the benchmark compares. */
 export const PRODUCTS = ["Herald", "MetalLB"] as const;
+/** The name of a load balancer that the benchmark measures. */
 export type Product = (typeof PRODUCTS)[number];
 
-/** Only Herald has a standby controller. */
+/** The kinds of processes that are measured. Only Herald has a standby controller. */
 export const ROLES = ["speaker", "controller", "standby"] as const;
+/** A kind of process: a speaker, the active controller, or the standby controller. */
 export type Role = (typeof ROLES)[number];
 
+/** What the benchmark measures, each with its title and unit in the results. */
 export const QUANTITIES = {
   memory: { title: "memory", unit: "MB" },
   anonymous: { title: "memory without mapped files", unit: "MB" },
@@ -27,6 +31,7 @@ export const QUANTITIES = {
   newCpu: { title: "CPU time for 1,000 new Services", unit: "s" },
   newRequests: { title: "requests for 1,000 new Services", unit: "" },
 } as const;
+/** The key of something that the benchmark measures, such as "memory". */
 export type Quantity = keyof typeof QUANTITIES;
 
 /** Identifies a measured value. */
@@ -38,6 +43,7 @@ export interface FigureKey {
   readonly quantity: Quantity;
 }
 
+/** Turns a measured value into a figure for the results file, with four significant digits. */
 export function figureOf(key: FigureKey, value: number): Figure {
   return {
     bench: "scaling",
@@ -48,7 +54,7 @@ export function figureOf(key: FigureKey, value: number): Figure {
   };
 }
 
-/** Undefined if it wasn't measured. */
+/** Finds the value with this key among the figures. Undefined if it wasn't measured. */
 export function valueOf(figures: readonly Figure[], key: FigureKey): number | undefined {
   const wanted = figureOf(key, 0);
   return figures.find((each) => each.case === wanted.case && each.metric === wanted.metric)?.value;

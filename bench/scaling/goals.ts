@@ -5,7 +5,10 @@ import { type Product, QUANTITIES, type Quantity, type Role, sizesOf, valueOf } 
 interface Goal {
   readonly role: Role;
   readonly quantity: Quantity;
-  /** At which size it applies. "growth" is the slope from the smallest to the largest. */
+  /**
+   * What the goal compares: the value with the most Services ("largest"), or the slope from the
+   * fewest to the most Services ("growth").
+   */
   readonly at: "largest" | "growth";
   readonly goal: string;
 }
@@ -38,7 +41,10 @@ export function goalFigures(figures: readonly Figure[]): Figure[] {
   });
 }
 
-/** NaN if it wasn't measured. Growth is per 1,000 Services, so that MB become KB per Service. */
+/**
+ * One product's value for a goal, or NaN if it wasn't measured. Growth is per 1,000 Services, so
+ * that MB become KB per Service.
+ */
 function resultOf(figures: readonly Figure[], goal: Goal, product: Product): number {
   const { role, quantity, at } = goal;
   const sizes = sizesOf(figures);

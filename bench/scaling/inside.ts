@@ -15,7 +15,10 @@ import {
   NEW_SERVICES,
 } from "./workload.ts";
 
-/** At this size, a plain program shows the limit of the API server. */
+/**
+ * At this number of Services, a trivial program also writes their addresses. Its time shows how
+ * fast the API server allows any controller to be.
+ */
 const PLAIN_SIZE = 1000;
 
 const sizes = (listOption("sizes") ?? [100, 1000, 5000]).map(Number).toSorted((a, b) => a - b);
@@ -33,7 +36,8 @@ await createPool(testbed, NEW_SERVICES);
 for (const [index, size] of sizes.entries()) {
   const services = existingServices(size);
   console.log(`creating ${size} Services`);
-  // The backup grows from size to size. No load balancer has ever changed its objects.
+  // Each size adds Services to the etcd backup of the previous size. The backup is made before a
+  // load balancer runs, so its Services are all still pending.
   if (index > 0) await testbed.restore();
   await createServices(testbed, services, sizes[index - 1]);
   await testbed.backUp();

@@ -12,7 +12,10 @@ const CHART = { left: 52, top: 46, width: 200, height: 140 };
 const LEGEND_HEIGHT = 40;
 const Y_TICKS = 4;
 
-/** The file has its own background, so that it's readable on light and dark pages. */
+/**
+ * Returns an SVG with a chart for each program and quantity. It has its own background, so that
+ * it's readable on light and dark pages.
+ */
 export function scalingPlot(figures: readonly Figure[]): string {
   const width = COLUMNS.length * CELL.width;
   const height = LEGEND_HEIGHT + ROWS.length * CELL.height;
@@ -43,7 +46,10 @@ function legend(product: Product, x: number): string {
   return `${sample}<text x="${x + 36}" y="30">${product}</text>`;
 }
 
-/** The lines differ in more than their color. */
+/**
+ * The SVG attributes of a product's line. MetalLB's is dashed, for readers who can't tell the
+ * colors apart.
+ */
 function strokeOf(product: Product): string {
   const dashes = product === "Herald" ? "none" : "6 3";
   return `fill="none" stroke="${COLORS[product]}" stroke-width="2" stroke-dasharray="${dashes}"`;
@@ -87,7 +93,7 @@ function tick(x: number, y: number, anchor: "end" | "middle", value: number): st
   return `<text x="${x}" y="${y}" text-anchor="${anchor}" class="tick">${label}</text>`;
 }
 
-/** The next of 1, 2, 5, 10, 20, and so on. */
+/** Rounds the distance between two ticks up to 1, 2, or 5 times a power of ten. */
 function roundStep(atLeast: number): number {
   const power = 10 ** Math.floor(Math.log10(atLeast));
   return power * ([1, 2, 5].find((factor) => factor * power >= atLeast) ?? 10);

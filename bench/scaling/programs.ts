@@ -20,7 +20,7 @@ import type { Testbed } from "./testbed.ts";
 const STOP_GRACE_MS = 20_000;
 const MEMBERLIST_KEY = randomBytes(128).toString("base64");
 
-/** A program with its Pod. */
+/** One speaker or controller process of Herald or MetalLB, with its Pod object. */
 export class Program {
   readonly role: Role;
   /** The name of its Pod, its service account, and its log. */
@@ -74,7 +74,11 @@ export class Program {
     return this.#testbed.processes.stop(this.name, STOP_GRACE_MS);
   }
 
-  /** @throws Error with the end of its log, when it has ended */
+  /**
+   * Checks that the process is still running.
+   *
+   * @throws Error with the end of its log, when it has ended
+   */
   expectRunning(): void {
     const { processes } = this.#testbed;
     if (processes.isRunning(this.name)) return;

@@ -18,7 +18,7 @@ const HEADINGS: Readonly<Record<Role, string>> = {
   standby: "Standby controller",
 };
 
-/** The plot, the goals, and a table for each program. */
+/** The benchmark's section in Markdown: the plot, the goals, and a table for each program. */
 export function scalingTables(figures: readonly Figure[]): string {
   return [
     "![Memory and CPU time against the number of Services](../images/scaling.svg)",
@@ -51,7 +51,7 @@ function roleTable(figures: readonly Figure[], role: Role): string {
   return markdown([HEADINGS[role], ...columns], rows);
 }
 
-/** Empty if nothing was measured. */
+/** A cell with the values of both products, such as "90 / 75". Empty if neither was measured. */
 function cellOf(figures: readonly Figure[], key: Omit<FigureKey, "product">): string {
   const values = PRODUCTS.map((product) => valueOf(figures, { ...key, product }));
   if (values.every((value) => value === undefined)) return "";

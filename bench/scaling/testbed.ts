@@ -1,6 +1,6 @@
 /**
- * A cluster with only etcd, an API server, and Ready Nodes. Without a controller manager, kubelets,
- * and kube-proxy, nothing but the load balancer works for each Service.
+ * A cluster with only etcd, an API server, and Ready Nodes. It has no controller manager, kubelets,
+ * or kube-proxy, so only the load balancer spends CPU time on each Service.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";
@@ -19,12 +19,13 @@ import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { kubernetesVersion, programPath } from "../../lab/programs.ts";
 import { AuditLog } from "./audit-log.ts";
 
-/** The nodes forward this port of all VIPs in this range. */
+/** The port of every Service. The nodes forward it for all VIPs in `VIP_RANGE`. */
 export const PORT = 80;
 const VIP_RANGE = "172.20.128.0/17";
-/** The default range has only 2,768 ports. */
+/** A larger range of node ports, because each Service needs one, and the default has only 2,768. */
 const NODE_PORTS = "--service-node-port-range=20000-32767";
 
+/** The benchmark's cluster, which can be reset to a backup of etcd before each measurement. */
 export class Testbed {
   readonly folder: LabFolder;
   readonly processes: ProcessTable;
@@ -33,7 +34,7 @@ export class Testbed {
   readonly #backup: string;
   #api: Api | undefined;
 
-  /** @param state a lab whose network exists. This process must run on its control host. */
+  /** Takes a lab whose network exists already. This process must run on its control host. */
   constructor(state: LabState) {
     this.folder = labFolder(state.name);
     this.processes = new ProcessTable(this.folder.path);
@@ -52,7 +53,11 @@ export class Testbed {
     return hostsOf(this.#state.nodeCount).filter(({ name }) => name.startsWith("node"));
   }
 
-  /** @throws Error when there is no such host */
+  /**
+   * Finds a host of the lab by its name.
+   *
+   * @throws Error when there is no such host
+   */
   host(name: string): Host {
     const host = hostsOf(this.#state.nodeCount).find((each) => each.name === name);
     if (host === undefined) throw new Error(`there is no host ${name}`);
@@ -109,7 +114,10 @@ export class Testbed {
     this.#raisePriority();
   }
 
-  /** Below the load balancer's priority, the control plane and its clients would starve. */
+  /**
+   * Gives the control plane and this process the load balancer's CPU priority, or they would
+   * starve.
+   */
   #raisePriority(): void {
     for (const { pid } of [process, ...this.processes.list()]) grantCpuRequest(pid);
   }

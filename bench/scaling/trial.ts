@@ -22,7 +22,10 @@ import {
   vipsOf,
 } from "./workload.ts";
 
-/** Longer than Herald delays a write, and than its speaker waits before it returns memory. */
+/**
+ * The time without a write to the API after which the programs count as finished. It's longer than
+ * Herald delays a write, and than its speaker waits before it returns memory.
+ */
 const QUIET_MS = 12_000;
 /** A program is quiet if it uses less than this share of a core. */
 const QUIET_CPU = 0.1;
@@ -30,8 +33,10 @@ const IDLE_SECONDS = 5;
 const CHANGES = 1000;
 const TIMEOUT_MS = 600_000;
 
+/** Records one measured value for a kind of process. */
 export type Report = (role: Role, quantity: Quantity, value: number) => void;
 
+/** Runs and measures the programs of one product with one number of Services. */
 export class Trial {
   readonly #testbed: Testbed;
   readonly #services: ServiceGroup;
@@ -52,8 +57,9 @@ export class Trial {
   }
 
   /**
-   * The controller starts on waiting Services. When all have an address, the speakers start. The
-   * start ends when every status is written.
+   * Starts the programs, and measures their start and their idle cost. The controller starts while
+   * all Services are pending. When all have an address, the speakers start. The start ends when
+   * every status is written.
    */
   async start(): Promise<void> {
     const others = [...this.#speakers, ...this.#standbys];
@@ -74,7 +80,10 @@ export class Trial {
     this.#reportEach("peak", ({ pid }) => memoryOf(pid).peak);
   }
 
-  /** Replaces pods. The results include what the programs use while idle. */
+  /**
+   * Replaces pods in EndpointSlices, and measures the CPU time per change. The results include what
+   * the programs use while idle.
+   */
   async churn(): Promise<void> {
     const replaceIn = (group: ServiceGroup) => async (): Promise<void> => {
       await replacePods(this.#testbed, group, CHANGES);
@@ -103,7 +112,7 @@ export class Trial {
     await this.#expectStatuses(this.#services.count + NEW_SERVICES.count);
   }
 
-  /** The controller starts again, and finds nothing to change. */
+  /** Restarts the controller, which finds nothing to change, and measures its CPU time. */
   async restartController(): Promise<void> {
     await this.#stop(this.#standbys);
     await this.#stop([this.#controller]);
@@ -116,7 +125,7 @@ export class Trial {
     return this.#stop([...this.#running]);
   }
 
-  /** Returns the time before the first start, in milliseconds since the epoch. */
+  /** Starts the programs, and returns the time just before that (Unix milliseconds). */
   #launch(programs: readonly Program[]): number {
     const begin = Date.now();
     for (const program of programs) {
@@ -131,7 +140,10 @@ export class Trial {
     await Promise.all(programs.map((program) => program.stop()));
   }
 
-  /** Returns when the last Service got its first status, in milliseconds since the epoch. */
+  /**
+   * Waits until each Service of the group has a status, and returns when the last one got it (Unix
+   * ms).
+   */
   #untilAssigned(group: ServiceGroup, since: number): Promise<number> {
     const lastAssignment = async (): Promise<number | undefined> => {
       this.#controller.expectRunning();
@@ -175,7 +187,7 @@ export class Trial {
     return new Map(before.map(({ program, seconds }) => [program, read(program) - seconds]));
   }
 
-  /** @throws Error unless each Service has one ServiceL2Status that names a node */
+  /** Checks that at least `count` ServiceL2Statuses name a node, and throws otherwise. */
   async #expectStatuses(count: number): Promise<void> {
     const path = `/apis/metallb.io/v1beta1/namespaces/${HERALD_NAMESPACE}/servicel2statuses`;
     const list = await this.#testbed.api.call("GET", path);

@@ -29,6 +29,7 @@ export function existingServices(count: number): ServiceGroup {
   return { name: "shop", count, type: "LoadBalancer", firstSubnet: 136 };
 }
 
+/** The Services that are created while the load balancer runs. */
 export const NEW_SERVICES: ServiceGroup = {
   name: "new",
   count: 1000,
@@ -36,6 +37,7 @@ export const NEW_SERVICES: ServiceGroup = {
   firstSubnet: 128,
 };
 
+/** Services of type ClusterIP, whose changes a load balancer should be able to ignore. */
 export const INTERNAL_SERVICES: ServiceGroup = {
   name: "internal",
   count: 100,
@@ -43,12 +45,12 @@ export const INTERNAL_SERVICES: ServiceGroup = {
   firstSubnet: 0,
 };
 
-/** The group's pool. It has exactly one address per Service, so we know which VIPs must answer. */
+/** The addresses in the group's pool. It has exactly one per Service, so all must answer. */
 export function vipsOf({ count, firstSubnet }: ServiceGroup): string[] {
   return indexes(0, count).map((index) => `172.20.${firstSubnet + (index >> 8)}.${index & 255}`);
 }
 
-/** Creates everything but the LoadBalancer Services and their pools. */
+/** Creates the namespaces, the L2Advertisement, and the ClusterIP Services. */
 export async function createBasics(testbed: Testbed): Promise<void> {
   for (const index of indexes(0, NAMESPACES)) {
     await testbed.api.call("POST", "/api/v1/namespaces", { metadata: { name: teamOf(index) } });
@@ -57,6 +59,7 @@ export async function createBasics(testbed: Testbed): Promise<void> {
   await createServices(testbed, INTERNAL_SERVICES);
 }
 
+/** Creates the IPAddressPool for a group of Services. */
 export async function createPool(testbed: Testbed, group: ServiceGroup): Promise<void> {
   const vips = vipsOf(group);
   await createResource(testbed, "IPAddressPool", "ipaddresspools", {
@@ -80,7 +83,7 @@ export function createServices(testbed: Testbed, group: ServiceGroup, from = 0):
   });
 }
 
-/** Replaces this number of pods, one per EndpointSlice in turn, at a steady rate. */
+/** Replaces this number of pods at a steady rate, round-robin over the group's EndpointSlices. */
 export async function replacePods(
   testbed: Testbed,
   group: ServiceGroup,
@@ -99,7 +102,10 @@ export async function replacePods(
   await Promise.all(indexes(0, changes).map(replace));
 }
 
-/** Gives each Service an address, without decisions or events, as fast as the API server allows. */
+/**
+ * Writes an address to each Service's status, without decisions or events, as fast as the API
+ * server allows. Its time is the baseline for a controller's.
+ */
 export function assignPlainly(testbed: Testbed, group: ServiceGroup): Promise<void> {
   const vips = vipsOf(group);
   return inParallel(indexes(0, group.count), async (index) => {

@@ -1,15 +1,19 @@
 /** The cases and metrics of the benchmark `size`, and its table for users. */
 import { type Figure, printFigure } from "../figure.ts";
 
+/** The size of a cluster in one case of the benchmark. */
 export interface Size {
   readonly speakers: number;
-  /** Those without a speaker are only objects. */
+  /** The number of Nodes. Those without a speaker exist only as objects in the API server. */
   readonly nodes: number;
   readonly services: number;
 }
 
+/** The case with many real speakers in a lab. */
 export const MANY_SPEAKERS: Size = { speakers: 20, nodes: 20, services: 200 };
+/** The case with few speakers, but many Node and Service objects. */
 export const MANY_OBJECTS: Size = { speakers: 3, nodes: 1000, services: 1000 };
+/** The cases that run in the simulation, where every node has a speaker. */
 export const SIMULATED: readonly Size[] = [10, 100, 250].map((nodes) => {
   return { speakers: nodes, nodes, services: 200 };
 });
@@ -28,7 +32,9 @@ const METRICS = {
   packets: { metric: "datagrams that an idle speaker sends", unit: "packets/s" },
 } as const;
 
+/** The key of something that the benchmark measures, such as "failover". */
 export type Metric = keyof typeof METRICS;
+/** Prints one measured value of the current case. */
 export type Report = (metric: Metric, value: number) => void;
 
 const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
@@ -39,19 +45,24 @@ const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
   "An idle speaker": ["cpu", "memory", "packets"],
 };
 
-/** @param kind what runs, such as "real" or "simulated" */
+/**
+ * The name of a case, such as "20 real speakers, 200 Services".
+ *
+ * @param kind which speakers run, such as "real" or "simulated"
+ */
 export function caseOf({ speakers, nodes, services }: Size, kind: string): string {
   const count = (value: number): string => value.toLocaleString("en-US");
   const objects = nodes === speakers ? "" : `${count(nodes)} Nodes, `;
   return `${speakers} ${kind} speakers, ${objects}${count(services)} Services`;
 }
 
+/** Returns a function that prints the figures of the case with this name. */
 export function reporterFor(name: string): Report {
   return (metric, value) =>
     printFigure({ bench: "size", case: name, ...METRICS[metric], value, samples: 1 });
 }
 
-/** In Markdown. A cell is empty if its case doesn't measure that. */
+/** A Markdown table with one row per cluster size. Cells that weren't measured are empty. */
 export function sizeTable(figures: readonly Figure[]): string {
   const cases = [
     ...[MANY_SPEAKERS, MANY_OBJECTS].map((size) => caseOf(size, "real")),

@@ -10,14 +10,18 @@ import { METALLB } from "../metallb-speaker.ts";
 import { IMAGE_ENVIRONMENT, memoryOf } from "../process-memory.ts";
 import { caseOf, type Metric, type Report, reporterFor, type Size } from "./figures.ts";
 
-/** After this time, every move is needless. The client watches for two more minutes. */
+/** The time that speakers get to settle. Every later move of a VIP counts as needless. */
 const SETTLE_MS = 30_000;
 const WATCH_MS = 120_000;
-/** The lowest limit that Linux has. It's about half of what one of 20 idle speakers needs. */
+/**
+ * The CPU limit that starves a speaker. It's the lowest that Linux has, and about half of what one
+ * of 20 idle speakers needs.
+ */
 const STARVED = "10m";
 const VICTIM = "node1";
 const AFTER_FAILOVER_MS = 5_000;
 
+/** One case with real speakers. `starvedMs` is how long they are starved of CPU, or 0. */
 export interface Trial {
   readonly size: Size;
   readonly isMetalLb?: boolean;
@@ -25,6 +29,7 @@ export interface Trial {
   readonly starvedMs: number;
 }
 
+/** Runs the phases of one case in a new lab, and prints their figures. */
 export async function measureReal(trial: Trial): Promise<void> {
   const { size, cpuLimit: cpu } = trial;
   const name = caseOf(size, trial.isMetalLb === true ? "MetalLB" : "real");
@@ -50,7 +55,7 @@ export async function measureReal(trial: Trial): Promise<void> {
   }
 }
 
-/** Like each phase, returns the number of needless moves. */
+/** Starts all speakers at once. Like each phase, it returns the number of needless moves. */
 async function start(fleet: Fleet, { isMetalLb }: Trial, report: Report): Promise<number> {
   await fleet.startSpeakers(isMetalLb === true ? METALLB.template : undefined);
   await fleet.untilSpeakersReady();
@@ -76,7 +81,10 @@ async function starve(fleet: Fleet, trial: Trial, report: Report): Promise<numbe
   return watch(fleet, "recover", report);
 }
 
-/** Reports when the client saw the last move, and what the speakers cost afterwards. */
+/**
+ * Watches the cluster settle. Reports when the client saw the last move of a VIP, and what the
+ * speakers cost afterwards. Returns the number of needless moves.
+ */
 async function watch(fleet: Fleet, metric: Metric | undefined, report: Report): Promise<number> {
   const beginMs = Date.now();
   await sleep(SETTLE_MS);

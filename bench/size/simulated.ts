@@ -10,6 +10,7 @@ const QUIET_MS = 4_000;
 const TIMEOUT_MS = 120_000;
 const IDLE_MS = 900;
 
+/** Runs the three phases with a simulated cluster of this size, and prints their figures. */
 export function measureSimulated(size: Size, seed: number): void {
   const report = reporterFor(caseOf(size, "simulated"));
   const { speakers: nodes, services: groups } = size;
@@ -38,7 +39,7 @@ export function measureSimulated(size: Size, seed: number): void {
   report("needless", needless + needlessSince(lostAt));
 }
 
-/** The time until the last VIP has found the leader that it keeps. */
+/** Runs the simulation until the leaders are stable, and returns the time until the last move. */
 function secondsToSettle(fixture: Fixture): number {
   const { cluster, moves } = fixture;
   const begin = cluster.now;

@@ -20,7 +20,7 @@ describe("the lab's command line", () => {
     });
   });
 
-  test("knows how long and how much", () => {
+  test("reads the length of a pause and the share of a loss", () => {
     expect(parseCommand(["pause", "node1", "--ms", "50"])).toMatchObject({
       verb: "pause",
       args: ["node1"],

@@ -24,6 +24,10 @@ export const USAGE = `scripts/lab COMMAND [ARGUMENTS] [--name X]   The default n
 With kubectl and exec, write --name before the other arguments:
   scripts/lab kubectl --name x get pods`;
 
+/**
+ * The commands, each with the arguments that it takes: `none`, `some` (at least one), `any` (any
+ * number), `rest` (another program's arguments, with its options), or one word of `a|b`.
+ */
 const VERBS = {
   help: "none",
   up: "none",
@@ -44,10 +48,10 @@ const VERBS = {
   logs: "any",
 } as const;
 
-/** A command of the lab. */
+/** The name of a command of `scripts/lab`, such as "up". */
 export type LabVerb = keyof typeof VERBS;
 
-/** A valid command line. */
+/** A parsed and validated command line of `scripts/lab`. `USAGE` describes the options. */
 export interface LabCommand {
   readonly verb: LabVerb;
   readonly args: readonly string[];
@@ -80,7 +84,8 @@ export function parseCommand(argv: readonly string[]): LabCommand {
       continue;
     }
     words.push(word);
-    // These are arguments of the command to run, including its options.
+    // After the first argument of `kubectl` or `exec`, everything belongs to the command that runs
+    // in the lab, including its options.
     if (words.length > 1 && VERBS[words[0] as LabVerb] === "rest") words.push(...rest.splice(0));
   }
   const [verb = "help", ...args] = words;

@@ -14,7 +14,10 @@ import {
 } from "../programs.ts";
 import { parseCommand, USAGE, type LabCommand } from "./command.ts";
 
-/** Exit code for errors in the machine, the lab, or the command line. */
+/**
+ * The exit code if the command line is wrong, the lab isn't running, or this machine can't run a
+ * lab. Other errors exit with 1.
+ */
 const REFUSED = 2;
 
 async function run(command: LabCommand): Promise<number> {
@@ -113,7 +116,10 @@ async function herald(name: string, action: string | undefined): Promise<number>
   return 0;
 }
 
-/** The command has the terminal, so that shells and editors work in it. */
+/**
+ * Runs a command, by default a shell, on a host of the lab, and returns its exit code. The command
+ * gets this terminal, so that shells and editors work.
+ */
 function execOnHost(name: string, host: string, argv: readonly string[]): number {
   return inTerminal(
     "nsenter",
@@ -122,8 +128,8 @@ function execOnHost(name: string, host: string, argv: readonly string[]): number
 }
 
 /**
- * Finds Herald's plugin in dist/. Plugins read the environment, because kubectl doesn't pass them
- * its own flags.
+ * Runs kubectl as the lab's administrator, with Herald's plugin from dist/ in its PATH. The
+ * kubeconfig is passed in the environment, because kubectl doesn't pass its own flags to a plugin.
  */
 function kubectl(name: string, args: readonly string[]): number {
   const cluster = runningCluster(name);

@@ -19,18 +19,24 @@ const HIERARCHIES = {
 const PERIOD_US = 100_000;
 const SUFFIXES: Readonly<Record<string, number>> = { "": 1, m: 1e-3, Mi: 2 ** 20, Gi: 2 ** 30 };
 
-/** As in a container. Quantities have no suffix, or `m`, `Mi`, or `Gi`. */
+/**
+ * The requests and limits of a program, like the field `resources` of a Kubernetes container. The
+ * lab only understands quantities without a suffix, or with `m`, `Mi`, or `Gi`.
+ */
 export interface Resources {
   readonly requests?: { readonly cpu?: string };
   readonly limits?: { readonly cpu?: string; readonly memory?: string };
 }
 
-/** The request of a lab's cgroups together. It's the weight of one process with nice -10. */
+/**
+ * The CPU request of the parent cgroup of all programs of a lab. It gives them together about the
+ * scheduler weight of one process with nice -10.
+ */
 const CORES_OF_LAB = 9;
 
 /**
- * The cgroup of a program. Those of a lab have one parent, so that many speakers leave CPU time for
- * the control plane.
+ * The cgroup of one program in a lab. All cgroups of a lab have one parent, so that many speakers
+ * still leave CPU time for the control plane.
  */
 export class Cgroup {
   readonly #cpu: string;
@@ -60,7 +66,7 @@ export class Cgroup {
     for (const path of this.#paths()) writeNumber(join(path, "cgroup.procs"), pid);
   }
 
-  /** A command that runs this one inside the cgroup, with the same pid. */
+  /** Wraps `argv` in a shell command that enters the cgroup, and runs it with the same pid. */
   argvInside(argv: readonly string[]): string[] {
     const enter = this.#paths().map((path) => `echo $$ >${path}/cgroup.procs`);
     return ["sh", "-c", `${enter.join(" && ")} && exec "$@"`, "sh", ...argv];
@@ -115,7 +121,8 @@ export function removeCgroups(lab: string): void {
       for (const child of children) if (child.isDirectory()) rmdirSync(join(parent, child.name));
       rmdirSync(parent);
     } catch {
-      // Most labs have none. One that stays does no harm, and the next lab reuses it.
+      // Most labs have no cgroups. A cgroup that can't be removed does no harm, and the next lab
+      // with this name reuses it.
     }
   }
 }
@@ -129,7 +136,10 @@ function parentOf(lab: string, hierarchy: string): string {
   return join(hierarchy, `herald-lab-${lab}`);
 }
 
-/** The kernel creates a cgroup's files, so a missing one is an error. */
+/**
+ * Writes a number to a file of a cgroup. Only the kernel creates such files, so a missing file is
+ * an error.
+ */
 function writeNumber(path: string, value: number): void {
   writeFileSync(path, String(Math.round(value)), { flag: "r+" });
 }

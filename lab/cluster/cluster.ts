@@ -62,9 +62,9 @@ export class Cluster {
 
   /**
    * Creates a lab, and starts its control plane, kube-proxies, and kubelet simulator. First removes
-   * the rest of a dead lab with the same name. The nodes become Ready a moment later.
+   * the remains of a dead lab with the same name. The nodes become Ready a moment later.
    *
-   * @param options a lab that doesn't stay counts as dead when this process has ended.
+   * @param options Unless the lab is `persistent`, it counts as dead when this process has ended.
    * @throws LabUnavailable when this machine can't run it, or a lab with this name is running.
    */
   static async create(
@@ -135,7 +135,7 @@ export class Cluster {
     return labFolder(name);
   }
 
-  /** The lab of that name that left a directory, alive or not. */
+  /** Finds the lab with this name, running or not. Undefined if it has no directory. */
   static find(name: string): Cluster | undefined {
     const folder = labFolder(name);
     const state = readState(folder);
@@ -150,7 +150,10 @@ export class Cluster {
     removeFolder(folder);
   }
 
-  /** Whether the main programs of the lab are running. The API server can be stopped on purpose. */
+  /**
+   * Whether etcd and the kubelet simulator, whose process is named "player", are running. The API
+   * server doesn't count, because a test can stop it on purpose.
+   */
   isAlive(): boolean {
     return this.processes.isRunning("etcd") && this.processes.isRunning("player");
   }
@@ -166,8 +169,8 @@ export class Cluster {
   /** Ends the lab but leaves its directory, with the logs. */
   async stop(): Promise<void> {
     const records = this.processes.list();
-    // First the programs that could start others. etcd comes last, so that the logs contain no
-    // errors.
+    // First stop the programs that could start others. etcd comes after the API server, so that the
+    // logs contain no errors.
     for (const name of ["player", "controller-manager", "apiserver"]) {
       await this.processes.stop(name, 0);
     }
@@ -181,6 +184,7 @@ export class Cluster {
     removeCgroups(this.state.name);
   }
 
+  /** Stops the API server and the controller manager, until `startApiServer`. */
   async stopApiServer(): Promise<void> {
     await stopApiServer(this.processes);
   }
@@ -193,6 +197,7 @@ export class Cluster {
     signalProcess(record, "SIGCONT");
   }
 
+  /** Starts the API server and the controller manager again, and waits until the API is ready. */
   async startApiServer(): Promise<void> {
     await startApiServer(this.folder, this.state, this.processes);
     startControllerManager(this.folder, this.state, this.processes);
@@ -226,8 +231,8 @@ export class Cluster {
   }
 
   /**
-   * Simulates a power failure: first cuts the network, so that no message leaves, and then kills
-   * all processes.
+   * Simulates a power failure: first takes the node's link down, so that no message leaves, and
+   * then kills all its processes.
    */
   async powerOff(node: string): Promise<void> {
     this.#expectNode(node);
@@ -259,7 +264,7 @@ export class Cluster {
     await this.processes.stop(`kube-proxy-${node}`, 0);
   }
 
-  /** The node's kubelet reports nothing until `restore`. Pods and kube-proxy continue. */
+  /** Stops a node's kubelet from reporting, until `restore`. Pods and kube-proxy continue. */
   async stopKubelet(node: string): Promise<void> {
     this.#expectNode(node);
     await this.#tellKubelet({ kind: "reach", node, on: false });
@@ -271,21 +276,20 @@ export class Cluster {
     await this.stopKubeProxy(node);
   }
 
-  /** SIGKILL to the speaker of a node, which restarts as in Kubernetes. */
+  /** Kills the speaker of a node with SIGKILL. It then restarts, as a container does. */
   async crashSpeaker(node: string): Promise<void> {
     await this.#tellKubelet({ kind: "speaker", node, action: "crash" });
   }
 
-  /** SIGTERM to the speaker of a node, which stays ended until `restore`. */
+  /** Stops the speaker of a node with SIGTERM. It doesn't start again until `restore`. */
   async stopSpeaker(node: string): Promise<void> {
     await this.#tellKubelet({ kind: "speaker", node, action: "stop" });
   }
 
   /**
-   * Cuts these nodes off from the others at the switch.
+   * Partitions the network at the switch, so that these nodes can't reach certain other hosts.
    *
-   * @param from hosts that they can't reach any more. The default is every host outside of the
-   *   group.
+   * @param from the hosts that `nodes` can't reach any more. The default is every other host.
    */
   async partition(nodes: readonly string[], from?: readonly string[]): Promise<void> {
     for (const node of nodes) this.#expectNode(node);
@@ -299,8 +303,7 @@ export class Cluster {
   /**
    * Pauses the speaker of a node (SIGSTOP) for this time, and returns when it continues.
    *
-   * @throws Error when there is no
-   * speaker
+   * @throws Error when no speaker runs on the node.
    */
   async pauseSpeaker(node: string, ms: number): Promise<void> {
     this.#expectNode(node);
@@ -321,14 +324,14 @@ export class Cluster {
 
   /**
    * Drops this share of the frames on the links of these hosts, in both directions. The default is
-   * all hosts. 0 ends it.
+   * all hosts. A share of 0 ends the packet loss.
    */
   async lossPercent(percent: number, hosts: readonly string[] = this.hostNames()): Promise<void> {
     for (const host of hosts) this.#expectHost(host);
     await setLoss(this.state.name, percent, hosts);
   }
 
-  /** The whole switch passes no frames for this time. Returns when it has begun. */
+  /** Makes the whole switch drop all frames for this time. Returns when the outage has begun. */
   async silenceSwitch(ms: number): Promise<void> {
     await silenceSwitch(this.state.name, this.hostNames(), ms);
   }
@@ -362,7 +365,7 @@ export class Cluster {
     await this.#tellKubelet({ kind: "reach", node, on: true });
   }
 
-  /** All hosts in the network, by name. */
+  /** The names of all hosts in the lab's network. */
   hostNames(): string[] {
     return hostsOf(this.state.nodeCount).map((host) => host.name);
   }
@@ -382,7 +385,7 @@ export class Cluster {
     return namespaceOf(this.state.name, host);
   }
 
-  /** One line per program and namespace, for people. */
+  /** Describes the lab for `scripts/lab status`: a summary, and then one line per program. */
   async status(): Promise<string> {
     const programs = this.processes
       .list()
@@ -398,7 +401,10 @@ export class Cluster {
     ].join("\n");
   }
 
-  /** The hosts, with the ranges of their pods unless an overlay carries those. */
+  /**
+   * The hosts for which routes are set up. With an overlay, they are returned without their pod
+   * ranges, because VXLAN carries that traffic.
+   */
   #routedHosts(): Host[] {
     const hosts = hostsOf(this.state.nodeCount, this.state.ipv6Only);
     if (this.state.podNetwork !== "overlay") return hosts;
@@ -414,7 +420,11 @@ export class Cluster {
     });
   }
 
-  /** @throws LabUnavailable when there is no such node. */
+  /**
+   * Checks that the lab has this node.
+   *
+   * @throws LabUnavailable when there is no such node.
+   */
   #expectNode(node: string): void {
     const nodes = nodeNames(this.state.nodeCount);
     if (!nodes.includes(node)) {

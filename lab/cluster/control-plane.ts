@@ -15,12 +15,18 @@ import {
 import { nsenterArgv, type ProcessTable } from "./processes.ts";
 import { type LabFolder, type LabState, readState } from "./state.ts";
 
-/** Seconds without a renewed Lease after which a Node is no longer Ready; Kubernetes has 50. */
+/**
+ * Seconds without a renewed Lease after which a Node is no longer Ready. Kubernetes' default is 50,
+ * which tests would have to wait for.
+ */
 const NODE_GRACE_SECONDS = 20;
 
 const ETCD_CLIENT = "http://127.0.0.1:2379";
 const { ipv4: API_IPV4 = "", ipv6: API_IPV6 = "" } = hostsOf(0)[0] ?? {};
-/** A clean stop would wait for its clients, which never disconnect. */
+/**
+ * Time from SIGTERM to SIGKILL for the API server. It's short, because a graceful shutdown would
+ * wait for clients that never disconnect.
+ */
 const STOP_GRACE_MS = 300;
 const START_BUDGET_MS = 120_000;
 
@@ -120,7 +126,7 @@ export function kubeProxyArgv(folder: LabFolder, node: string): string[] {
     `--hostname-override=${node}`,
     "--proxy-mode=iptables",
     `--cluster-cidr=${byLabFamily(folder, POD_RANGES).join()}`,
-    // Otherwise, it would change limits of the whole machine.
+    // Without these zeros, kube-proxy would change the conntrack settings of the whole machine.
     "--conntrack-max-per-core=0",
     "--conntrack-tcp-timeout-established=0",
     "--conntrack-tcp-timeout-close-wait=0",
@@ -136,12 +142,12 @@ export function apiServerUrl(folder: LabFolder): string {
   return `https://${byLabFamily(folder, [API_IPV4, `[${API_IPV6}]`])[0]}:6443`;
 }
 
-/** Of an IPv4 and an IPv6 value, those that the lab uses. */
+/** Takes an IPv4 and an IPv6 value, and returns those of the IP families that the lab uses. */
 function byLabFamily(folder: LabFolder, values: readonly [string, string]): [string, ...string[]] {
   return byFamily(readState(folder) ?? {}, ...values);
 }
 
-/** The command that reads a path of the API as the lab's administrator. */
+/** The curl command that gets this path from the API server, as the lab's administrator. */
 export function apiGetArgv(folder: LabFolder, path: string): string[] {
   return [
     programPath("curl"),
@@ -252,7 +258,10 @@ export function readToken(folder: LabFolder): string {
   return readFileSync(folder.token, "utf8");
 }
 
-/** The API server creates its own certificate when it first starts, so this comes later. */
+/**
+ * Writes a kubeconfig for the lab's API server with this token. Call it after the API server's
+ * first start, which creates the certificate that the kubeconfig contains.
+ */
 export function writeKubeconfig({
   folder,
   path,
@@ -262,7 +271,7 @@ export function writeKubeconfig({
   readonly folder: LabFolder;
   readonly path: string;
   readonly token: string;
-  /** A URL that is forwarded to the API server. */
+  /** The URL in the kubeconfig, if the API server is reached through a forwarded port. */
   readonly server?: string;
 }): void {
   const certificate = readFileSync(folder.certificate).toString("base64");

@@ -5,10 +5,10 @@ import { ProcessTable, signalProcess } from "./processes.ts";
 import { labFolder } from "./state.ts";
 
 /**
- * Sends a signal to the controller or speaker of a node. The kubelet simulator restarts it, as a
- * kubelet does.
+ * Sends a signal to the controller or speaker of a node. If the program exits, the kubelet
+ * simulator restarts it, as a kubelet does.
  *
- * @throws AssertionError when none is running there.
+ * @throws AssertionError when that program isn't running on the node.
  */
 export function signalProgram(
   lab: Lab,
@@ -20,7 +20,7 @@ export function signalProgram(
   assert.ok(record !== undefined && signalProcess(record, signal), `no ${program} runs on ${node}`);
 }
 
-/** The controller with the Lease. */
+/** The active controller replica, which is the holder of the leader election's Lease. */
 export interface ActiveController {
   readonly identity: string;
   readonly pod: string;

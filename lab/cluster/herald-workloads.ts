@@ -14,7 +14,7 @@ import { BACKEND_HOST } from "./hosts.ts";
 
 /** Changes to how Herald is started in a lab. */
 export interface HeraldOptions {
-  /** Controllers; when left out, 2, or 1 in a lab with one node. */
+  /** The number of controller replicas. The default is 2, or 1 in a lab with one node. */
   readonly controllers?: number;
   /** Runs the controllers on the host `backend`, where no fault hits them, and no speaker there. */
   readonly controllersOnBackend?: boolean;
@@ -22,31 +22,34 @@ export interface HeraldOptions {
   readonly controllerArgs?: readonly string[];
   /** More flags for every speaker. */
   readonly speakerArgs?: readonly string[];
-  /** Changes for the speakers of some nodes, by name of the node. */
+  /** Changes to how the speaker runs on certain nodes, by node name. */
   readonly speakerOverrides?: Readonly<Record<string, ProgramOverride>>;
-  /** The same for the controllers. */
+  /** Changes to how a controller runs on certain nodes, by node name. */
   readonly controllerOverrides?: Readonly<Record<string, ProgramOverride>>;
-  /** With false, `applyHerald` leaves out the DaemonSet. */
+  /** Whether to create the speakers' DaemonSet. The default is true. */
   readonly speakers?: boolean;
-  /** Requests and limits of every speaker. They need cgroups: see `whyNoCgroups`. */
+  /** Requests and limits of every speaker. They need writable cgroups on this machine. */
   readonly speakerResources?: Resources | undefined;
-  /** The same for the controllers. */
+  /** Requests and limits of every controller. They need writable cgroups too. */
   readonly controllerResources?: Resources | undefined;
-  /** More environment for both. */
+  /** More environment variables for the speakers and the controllers. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Another application in Herald's namespace, and an argument of its pod. */
+/**
+ * An application that runs in Herald's namespace, but isn't part of Herald. `secret` is in its
+ * pod's arguments, so that a test can check that Herald doesn't reveal it.
+ */
 export const UNRELATED_APP = {
   name: "ingress-nginx",
   secret: "license-key-of-a-stranger",
 } as const;
-/** Selects Herald's own pods. */
+/** The label selector for Herald's own pods. */
 export const HERALD_SELECTOR = `${NAME_LABEL}=herald`;
 
-/** Port of the membership protocol. */
+/** The port on which the speakers exchange messages with each other. */
 export const MEMBERSHIP_PORT = 7947;
-/** The Secret that a controller creates and every speaker mounts, with its key and path. */
+/** The Secret with the speakers' key, which a controller creates and every speaker mounts. */
 const SECRET_NAME = "memberlist";
 const SECRET_PATH = "/etc/ml_secret_key";
 
@@ -83,12 +86,15 @@ export function writeExcludedInterfaces(folder: string): string {
   return path;
 }
 
-/** Herald's namespace. Its other objects come after the CRDs. */
+/** The manifest of the Namespace in which Herald runs. */
 export function heraldNamespace(): unknown {
   return { apiVersion: "v1", kind: "Namespace", metadata: { name: HERALD_NAMESPACE } };
 }
 
-/** The Deployment and the DaemonSet, with the relevant parts of the chart's. */
+/**
+ * The manifests that install Herald in a lab: the chart's permissions, and simplified versions of
+ * its Deployment and DaemonSet. They also include `UNRELATED_APP`.
+ */
 export function heraldWorkloads(options: HeraldOptions): unknown[] {
   // A controller uses other ports, because the speaker runs on the same node. Its webhooks are
   // tested on kind.
@@ -107,7 +113,10 @@ export function heraldWorkloads(options: HeraldOptions): unknown[] {
   return [...chartPermissions(), unrelatedApp(), controller, ...speakers];
 }
 
-/** Many clusters run ingress-nginx in Herald's namespace. Its pods have a controller's label. */
+/**
+ * The DaemonSet of `UNRELATED_APP`. Many clusters run ingress-nginx in Herald's namespace, and its
+ * pods have the same component label as Herald's controller.
+ */
 function unrelatedApp(): unknown {
   const labels = { [NAME_LABEL]: UNRELATED_APP.name, [COMPONENT_LABEL]: "controller" };
   const container = {
@@ -191,7 +200,8 @@ function placement(isSpeaker: boolean, options: HeraldOptions): object {
     // Without a toleration, the taint of that host keeps the speaker away.
     return isSpeaker ? {} : { nodeSelector: { [HOSTNAME_LABEL]: BACKEND_HOST } };
   }
-  // On a lost node, the lab deletes a controller late, as a cluster does. A speaker stays.
+  // A controller has only the default tolerations, so it's evicted from a lost node after the usual
+  // delay. A speaker tolerates every taint, and is never evicted.
   return { tolerations: isSpeaker ? [{ operator: "Exists" }] : [] };
 }
 

@@ -6,10 +6,13 @@ export interface PodAddresses {
   readonly ipv6Range: string;
   readonly ipv4Gateway: string;
   readonly ipv6Gateway: string;
-  /** Last address of the range. It belongs to the pods' namespace, and no pod gets it. */
+  /**
+   * The last usable address of the range. The network namespace that the node's pods share has it
+   * from the start, and no pod gets it.
+   */
   readonly ipv4Last: string;
   readonly ipv6Last: string;
-  /** First 24 and 64 bits as text; a pod's address is this and its number. */
+  /** The start of each pod's address, such as "10.244.1.". The pod's number follows it. */
   readonly ipv4Prefix: string;
   readonly ipv6Prefix: string;
 }
@@ -20,13 +23,16 @@ export interface Host {
   readonly ipv4: string;
   readonly ipv6: string;
   readonly mac: string;
-  /** Set if the host is a Kubernetes Node, or runs pods anyway. */
+  /** The addresses of the host's pods. Only the nodes and the host `backend` run pods. */
   readonly pods?: PodAddresses;
-  /** Neither the host nor its pods use their IPv4 addresses. */
+  /** If true, neither the host nor its pods use their IPv4 addresses. */
   readonly ipv6Only?: boolean | undefined;
 }
 
-/** The values for the families that a host or a lab has. The first is that of its primary one. */
+/**
+ * Selects the values for the IP families of a host or a lab: both with dual stack, and otherwise
+ * only `ipv6`. The primary family comes first.
+ */
 export function byFamily<T>({ ipv6Only }: Pick<Host, "ipv6Only">, ipv4: T, ipv6: T): [T, ...T[]] {
   return ipv6Only === true ? [ipv6] : [ipv4, ipv6];
 }
@@ -38,20 +44,34 @@ export function ipsOf(host: Host): [string, ...string[]] {
 
 /** The host outside of the cluster that tests use as a client. It's also the default gateway. */
 export const CLIENT_HOST = "client";
-/** Runs pods that request it by nodeSelector, so that they survive the failure of a node. */
+/**
+ * An extra host for pods that must survive the failure of a node. It only runs pods that request it
+ * by nodeSelector.
+ */
 export const BACKEND_HOST = "backend";
+/** The host that runs the control plane and the kubelet simulator. */
 export const CONTROL_HOST = "control";
 
+/** The ranges of the cluster IPs, for IPv4 and IPv6. */
 export const SERVICE_RANGES = ["10.96.0.0/16", "fd00:96::/112"] as const;
-/** The Service `kubernetes` always has the first address. */
+/** The cluster IP of the Service `kubernetes`, which is always the first of its range. */
 export const API_SERVER_ADDRESS = "10.96.0.1";
+/** The cluster IP of the Service `kubernetes` in a lab without IPv4. */
 export const API_SERVER_IPV6_ADDRESS = "fd00:96::1";
+/** The ranges of all pod addresses in the cluster, for IPv4 and IPv6. */
 export const POD_RANGES = ["10.244.0.0/16", "fd00:244::/32"] as const;
+/** The prefix length of one node's pod range. */
 export const POD_PREFIX_LENGTH = { ipv4: 24, ipv6: 64 } as const;
 
-/** A node's number is part of its pods' range, and 250 is that of the host `backend`. */
+/**
+ * The maximum number of nodes. Node N has the pod range 10.244.N.0/24, and the host `backend` has
+ * the one with N = 250.
+ */
 export const MAX_NODES = 249;
-/** These nodes get the addresses from 172.20.0.11. Later ones, such as node81, get 172.20.1.81. */
+/**
+ * The number of nodes that get consecutive addresses from 172.20.0.11. Later nodes get addresses
+ * such as 172.20.1.81 for node81, so that none collides with the client's 172.20.0.100.
+ */
 const FIRST_NODES = 80;
 
 /**
@@ -86,7 +106,11 @@ export function isLabName(text: string): boolean {
   return /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(text) && text.length <= MAX_LAB_NAME_LENGTH;
 }
 
-/** @param suffix the last 16 bits of the IPv4 address */
+/**
+ * Creates a host without pods. Its IP and MAC addresses are derived from `suffix`.
+ *
+ * @param suffix the last 16 bits of the IPv4 address
+ */
 function host(name: string, suffix: number): Host {
   const bytes = [suffix >> 8, suffix & 0xff];
   return {

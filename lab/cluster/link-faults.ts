@@ -8,8 +8,8 @@ const run = promisify(execFile);
 const API_PORT = 6443;
 
 /**
- * Faults on the links of the switch. Packets between a node and the API server can be dropped, so
- * that connections stay open but silent. A share of all frames can be lost, in each direction.
+ * Drops the packets between a node and the API server at the lab's switch, so that their
+ * connections stay open but receive nothing.
  */
 export async function dropApi(lab: string, node: string): Promise<void> {
   const control = hostsOf(0).find(({ name }) => name === CONTROL_HOST);
@@ -32,7 +32,7 @@ export async function dropApi(lab: string, node: string): Promise<void> {
 
 /**
  * Drops this share of the frames on the links of these hosts, in both directions. Replaces the
- * previous share. 0 ends it.
+ * previous packet loss. A share of 0 ends it.
  */
 export async function setLoss(
   lab: string,
@@ -60,8 +60,8 @@ export async function setLoss(
 }
 
 /**
- * The switch passes no frames for this time, and its ports keep their carrier. The kernel ends the
- * fault, so it has the exact length on a busy machine too.
+ * Makes the switch drop all frames for this time, while its ports keep their carrier. A timeout in
+ * the kernel ends the fault, so it has the exact length on a busy machine too.
  */
 export async function silenceSwitch(
   lab: string,
@@ -82,7 +82,7 @@ export async function silenceSwitch(
 
 /**
  * Drops the forwarded frames that match one of these nft expressions, such as `udp dport 7947`.
- * Replaces the previous ones.
+ * Replaces the expressions of the previous call.
  */
 export async function dropMatching(lab: string, matches: readonly string[]): Promise<void> {
   await nft(lab, [
@@ -94,7 +94,7 @@ export async function dropMatching(lab: string, matches: readonly string[]): Pro
   ]);
 }
 
-/** Takes these faults off the links of a node. */
+/** Ends the faults of `dropApi` and `setLoss` for one node. */
 export async function clearLinkFaults(lab: string, node: string): Promise<void> {
   // Deleting a missing element fails the whole batch, but adding an existing one doesn't.
   const forget = (set: string): string[] => [

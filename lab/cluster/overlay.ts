@@ -5,6 +5,7 @@
 import { type Host, type PodAddresses, namespaceOf } from "./hosts.ts";
 import { batch } from "./topology.ts";
 
+/** The UDP port of the overlay, which is also Flannel's default. */
 export const VXLAN_PORT = 8472;
 
 /** A host that runs pods. */
@@ -15,6 +16,7 @@ const TUNNELS = [
   { family: "ipv6", device: "flannel-v6.1", endOf: (pods: PodAddresses) => pods.ipv6Prefix },
 ] as const;
 
+/** Connects each host that runs pods with all other such hosts, by one tunnel per IP family. */
 export async function buildOverlay(lab: string, hosts: readonly Host[]): Promise<void> {
   const members = hosts.filter((host): host is PodHost => host.pods !== undefined);
   for (const host of members) {

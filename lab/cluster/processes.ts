@@ -22,7 +22,7 @@ export interface ProcessIdentity {
   readonly startTime: string;
 }
 
-/** A long-running program of a lab, as remembered in the lab's directory. */
+/** A long-running program of a lab, as it's recorded in a file in the lab's directory. */
 export interface ProcessRecord extends ProcessIdentity {
   readonly name: string;
   readonly argv: readonly string[];
@@ -32,7 +32,7 @@ export interface ProcessRecord extends ProcessIdentity {
 export interface ProcessOptions {
   readonly name: string;
   readonly argv: readonly string[];
-  /** Network namespace, by its full name. */
+  /** The full name of the network namespace in which the program runs. */
   readonly namespace: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Called when the program ends, if the process that started it is still running. */
@@ -40,14 +40,14 @@ export interface ProcessOptions {
 }
 
 /**
- * The programs that a lab has started, with one file each, so that another process can stop them
- * later. Before it stops a process, it checks the start time.
+ * The programs that a lab has started. Each is recorded in a file, so that another process can stop
+ * it later. A record has the start time, so that a process with a reused pid is never stopped.
  */
 export class ProcessTable {
   readonly #records: string;
   readonly #logs: string;
 
-  /** @param folder the lab's directory; records go to `processes/` and output to `logs/` in it. */
+  /** Opens the table in a lab's directory. Records go to `processes/`, and output to `logs/`. */
   constructor(folder: string) {
     this.#records = join(folder, "processes");
     this.#logs = join(folder, "logs");
@@ -61,7 +61,7 @@ export class ProcessTable {
   }
 
   /**
-   * Starts a program that continues after this process, and saves it.
+   * Starts and records a program, which continues to run when this process ends.
    *
    * @throws Error when it can't be started.
    */
@@ -87,7 +87,7 @@ export class ProcessTable {
     }
   }
 
-  /** Saves a running process. Undefined if it has ended already. */
+  /** Records a running process under this name. Returns undefined if it has ended already. */
   register(name: string, pid: number, argv: readonly string[]): ProcessRecord | undefined {
     const startTime = startTimeOf(pid);
     if (startTime === undefined) return undefined;
@@ -101,7 +101,7 @@ export class ProcessTable {
     rmSync(join(this.#records, `${name}.json`), { force: true });
   }
 
-  /** Every record, running or not. */
+  /** Returns all records, including those of programs that have ended. */
   list(): ProcessRecord[] {
     return readdirSync(this.#records)
       .filter((file) => file.endsWith(".json"))
@@ -111,12 +111,13 @@ export class ProcessTable {
       });
   }
 
-  /** The record of that name, running or not. */
+  /** Returns the record with this name, even if its program has ended. */
   find(name: string): ProcessRecord | undefined {
     try {
       return JSON.parse(readFileSync(join(this.#records, `${name}.json`), "utf8")) as ProcessRecord;
     } catch {
-      // The record is missing or incomplete after a crash. The namespaces show the rest.
+      // The record is missing, or incomplete after a crash. Its process is still killed when the
+      // lab's network namespaces are removed.
       return undefined;
     }
   }
@@ -134,7 +135,10 @@ export class ProcessTable {
   }
 }
 
-/** The arguments of nsenter that run a program in a network namespace, with the pid of nsenter. */
+/**
+ * The arguments with which nsenter runs `argv` in a network namespace. The program replaces
+ * nsenter, and keeps its pid.
+ */
 export function nsenterArgv(namespace: string, argv: readonly string[]): string[] {
   return [`--net=/run/netns/${namespace}`, "--", ...argv];
 }
@@ -154,7 +158,7 @@ function startTimeOf(pid: number): string | undefined {
 }
 
 /**
- * This process.
+ * The pid and the start time of this process.
  *
  * @throws Error when /proc doesn't contain it.
  */
@@ -164,12 +168,12 @@ export function ownIdentity(): ProcessIdentity {
   return { pid: process.pid, startTime };
 }
 
-/** Whether exactly this process is still running. */
+/** Whether the process is still running. Another process that has reused its pid doesn't count. */
 export function isSameProcess(identity: ProcessIdentity): boolean {
   return startTimeOf(identity.pid) === identity.startTime;
 }
 
-/** Sends a signal to exactly this process. False if it has ended. */
+/** Signals the process, but never one that has reused its pid. False if it has ended. */
 export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): boolean {
   if (!isSameProcess(identity)) return false;
   try {
@@ -180,7 +184,10 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
   }
 }
 
-/** SIGTERM, and SIGKILL after some time. Returns when the process has ended. */
+/**
+ * Stops a process with SIGTERM, and with SIGKILL after `graceMs`. With 0, it sends only SIGKILL.
+ * Returns when the process has ended.
+ */
 export async function endProcess(identity: ProcessIdentity, graceMs: number): Promise<void> {
   if (
     graceMs > 0 &&
@@ -193,7 +200,7 @@ export async function endProcess(identity: ProcessIdentity, graceMs: number): Pr
   await isGoneWithin(identity, KILL_BUDGET_MS);
 }
 
-/** Kills all processes in a network namespace. Only labs have processes in theirs. */
+/** Kills all processes in a network namespace. Only use it for a lab's own namespaces. */
 export async function killNamespace(namespace: string): Promise<void> {
   for (let attempt = 0; attempt < MAX_KILL_ATTEMPTS; attempt += 1) {
     const { stdout } = await run("ip", ["netns", "pids", namespace]).catch(() => ({ stdout: "" }));
@@ -211,9 +218,12 @@ export async function killNamespace(namespace: string): Promise<void> {
   }
 }
 
-/** A killed process ends at once, unless the kernel is busy with it. */
+/** How long to wait for a killed process. It ends at once, unless the kernel is busy with it. */
 const KILL_BUDGET_MS = 20_000;
-/** A process can start another one while the list is read. */
+/**
+ * How often `killNamespace` lists and kills processes. One pass may not be enough, because a
+ * process can start another one after the list was read.
+ */
 const MAX_KILL_ATTEMPTS = 5;
 
 async function isGoneWithin(identity: ProcessIdentity, budgetMs: number): Promise<boolean> {

@@ -5,8 +5,9 @@ import { isLabName, MAX_LAB_NAME_LENGTH } from "./hosts.ts";
 import type { ProcessIdentity } from "./processes.ts";
 
 /**
- * With `routed`, the pods of a node share one network namespace, and nodes route to each other's
- * pods. With `overlay`, each pod has its own namespace from CNI plugins, and nodes use VXLAN.
+ * How the pods of a lab are connected. With `routed`, the pods of a node share one network
+ * namespace, and nodes route to each other's pods. With `overlay`, each pod has its own namespace
+ * from CNI plugins, and nodes use VXLAN.
  */
 export type PodNetwork = "routed" | "overlay";
 
@@ -14,22 +15,22 @@ export type PodNetwork = "routed" | "overlay";
 export interface LabState {
   readonly name: string;
   readonly nodeCount: number;
-  /** Time until a silent Node becomes NotReady. The default is `NODE_GRACE_SECONDS`. */
+  /** Time until a Node that doesn't renew its Lease becomes NotReady. The default is 20 s. */
   readonly nodeGraceSeconds?: number | undefined;
-  /** The default is `routed`. */
+  /** How the pods are connected. The default is `routed`. */
   readonly podNetwork?: PodNetwork | undefined;
-  /** Hosts, pods, and Services have no IPv4 addresses. Only with the `routed` pod network. */
+  /** If true, hosts, pods, and Services have no IPv4 addresses. Needs the `routed` pod network. */
   readonly ipv6Only?: boolean | undefined;
   /** More flags for the API server. */
   readonly apiServerArgs?: readonly string[];
   /** Whether the nodes run kube-proxy. The default is true. */
   readonly kubeProxy?: boolean | undefined;
   /**
-   * The process that the lab belongs to: first the one that starts it, and then the test. Missing
-   * if the lab stays until a user stops it.
+   * The process that has started the lab, such as a test. When it ends, the lab counts as dead.
+   * Missing once a persistent lab is up, which runs until a user stops it.
    */
   readonly owner?: ProcessIdentity;
-  /** Time of day when `up` ended, RFC 3339; missing while the lab is still starting. */
+  /** When the lab finished starting (RFC 3339). Missing while it's still starting. */
   readonly readyAt?: string;
 }
 
@@ -73,11 +74,12 @@ export function labFolder(name: string): LabFolder {
   };
 }
 
-/** Names of the labs that left a directory, running or not. */
+/** The names of all labs that have a directory, whether they are running or not. */
 export function labNames(): string[] {
   return existsSync(labsFolder()) ? readdirSync(labsFolder()).filter(isLabName).sort() : [];
 }
 
+/** Reads the saved data of a lab. Undefined if the file is missing or incomplete. */
 export function readState(folder: LabFolder): LabState | undefined {
   try {
     return JSON.parse(readFileSync(folder.state, "utf8")) as LabState;
@@ -86,11 +88,13 @@ export function readState(folder: LabFolder): LabState | undefined {
   }
 }
 
+/** Saves the data of a lab, and creates its directory if necessary. */
 export function writeState(folder: LabFolder, state: LabState): void {
   mkdirSync(folder.path, { recursive: true });
   writeFileSync(folder.state, `${JSON.stringify(state)}\n`);
 }
 
+/** Deletes the directory of a lab, with its logs. */
 export function removeFolder(folder: LabFolder): void {
   rmSync(folder.path, { recursive: true, force: true });
 }

@@ -99,8 +99,8 @@ export async function setCable(lab: string, port: string, state: "up" | "down"):
 }
 
 /**
- * Restores the routes of a host after a power failure. The kernel removes IPv6 routes and addresses
- * of a link that went down.
+ * Restores the addresses and routes of a host after a power failure. The kernel removes the IPv6
+ * routes and addresses of a link that went down.
  */
 export async function reconfigureHost(
   lab: string,
@@ -234,7 +234,7 @@ async function configurePods(lab: string, host: Host, pods: PodAddresses): Promi
   await batch(inner, [
     "link set lo up",
     "link set eth0 up",
-    // The pods' addresses are added one by one. Until then, the route needs another address.
+    // The default route needs an address in the gateway's subnet, and no pod has one yet.
     ...byFamily(
       host,
       `addr replace ${pods.ipv4Last}/${POD_PREFIX_LENGTH.ipv4} dev eth0`,
@@ -248,7 +248,10 @@ async function configurePods(lab: string, host: Host, pods: PodAddresses): Promi
   ]);
 }
 
-/** Duplicate address detection would delay each IPv6 address by a second or two. */
+/**
+ * Turns on forwarding, and turns off reverse path filtering, router advertisements, and duplicate
+ * address detection, which would delay each IPv6 address by a second or two.
+ */
 async function setSysctls(namespace: string): Promise<void> {
   const ipv4 = [
     "net.ipv4.ip_forward=1",
@@ -261,7 +264,10 @@ async function setSysctls(namespace: string): Promise<void> {
   await run("nsenter", [`--net=/run/netns/${namespace}`, "sysctl", "-q", "-w", ...ipv4, ...ipv6]);
 }
 
-/** Runs commands of `ip` or `bridge` in a namespace. */
+/**
+ * Runs several commands of ip(8) or bridge(8) in one process, with the option `-batch`. Without a
+ * namespace, they run in that of this process.
+ */
 export async function batch(
   namespace: string | undefined,
   lines: readonly string[],

@@ -32,15 +32,16 @@ export class ApiError extends Error {
   }
 }
 
-/** One object in a list or a watch. */
+/** A change of one object, as a watch reports it. */
 export interface WatchEvent<T> {
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
   readonly object: T;
 }
 
 /**
- * Sends requests to the lab's API server from the kubelet simulator, which runs in the control
- * host's namespace. It's small, because the lab must not use the code that it tests.
+ * A minimal Kubernetes client that acts as the lab's administrator. It works in the control host's
+ * namespace. It's separate from Herald's client, because the lab must not use the code that it
+ * tests.
  */
 export class Api {
   readonly #agent: Agent;
@@ -58,9 +59,10 @@ export class Api {
   }
 
   /**
-   * One call. A body is sent as JSON, as a strategic merge patch when the method is PATCH.
+   * Sends a request, and returns the parsed response. The body is sent as JSON, and with PATCH as a
+   * strategic merge patch.
    *
-   * @throws ApiError when the API server refuses, Error when it is not there.
+   * @throws ApiError when the API server refuses the request, and Error when it can't be reached.
    */
   async call(
     method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE",
@@ -92,7 +94,7 @@ export class Api {
       try {
         await this.#listAndWatch(collection, known, onEvent);
       } catch {
-        // The API server is down or restarts; the next list brings everything.
+        // The API server is down or is restarting. The next list makes up for the missed events.
       }
       await pause(RELIST_PAUSE_MS);
     }
@@ -147,7 +149,7 @@ export class Api {
 
 const RELIST_PAUSE_MS = 300;
 
-/** Objects are identified by their uid, because a new object can have an old name. */
+/** Identifies an object by its uid, because a new object can have the name of a deleted one. */
 function keyOf(object: ApiObject): string {
   return object.metadata.uid ?? `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
 }

@@ -1,7 +1,8 @@
 /**
- * Answers for all ordinary pods of a node, in the network namespace of its pods: HTTP on each TCP
- * port and an echo on each UDP port. There is one process per node. It reads JSON lines from
- * standard input, and ends when that input ends.
+ * The server that stands in for application pods, in their network namespace. It answers HTTP on
+ * each TCP port, and echoes on each UDP port. There is one process per node, or per pod with an
+ * overlay. It reads one `BackendCommand` per line from standard input, and ends when that input
+ * ends.
  */
 
 import { createSocket } from "node:dgram";
@@ -10,9 +11,9 @@ import { createServer } from "node:http";
 import { type AddressInfo, isIPv6 } from "node:net";
 import { createInterface } from "node:readline";
 
-/** A command with the complete list of pods to serve. */
+/** A command for this server: the complete list of endpoints to serve from now on. */
 export interface BackendCommand {
-  /** Printed when all of them are being served. */
+  /** The number of the command. The server prints it when it has opened all endpoints. */
   readonly sequence: number;
   readonly endpoints: readonly BackendEndpoint[];
 }
@@ -44,7 +45,7 @@ export interface BackendAnswer {
 const open = new Map<string, Served>();
 
 interface Served {
-  /** Resolves when it listens, or has failed. */
+  /** Resolves when the socket listens, or has failed to. */
   readonly settled: Promise<void>;
   close(): void;
 }
@@ -83,7 +84,8 @@ function serveHttp(endpoint: BackendEndpoint): Served {
     response.setHeader("Content-Type", "application/json");
     response.end(`${JSON.stringify(answer)}\n`);
   });
-  // On a busy machine, clients with an open connection can be late.
+  // Node.js would close an idle connection after 5 s, but on a busy machine, a client can be later
+  // than that.
   server.keepAliveTimeout = 60_000;
   const settled = settledOf(server, endpoint);
   server.listen({ host: endpoint.address, port: endpoint.port, exclusive: true });

@@ -13,12 +13,16 @@ import { type NodePods, type PodPorts, spawnBackendServer } from "./pod-backends
 
 const run = promisify(execFile);
 
-/** Debian's package containernetworking-plugins. */
+/** Where Debian's package containernetworking-plugins installs the CNI plugins. */
 const CNI_PATH = "/usr/lib/cni";
-/** The link's 1500 bytes, without the headers of VXLAN over IPv6. */
+/** The MTU of a pod: the link's 1500 bytes, minus the headers of VXLAN over IPv6. */
 const MTU = 1430;
 
-/** @throws LabUnavailable if the plugins are missing. */
+/**
+ * Checks that the CNI plugins are installed.
+ *
+ * @throws LabUnavailable if they are missing.
+ */
 export function checkCniPlugins(): void {
   if (existsSync(join(CNI_PATH, "bridge"))) return;
   throw new LabUnavailable(`${CNI_PATH}/bridge is missing. Run 'scripts/setup all'.`);
@@ -27,13 +31,13 @@ export function checkCniPlugins(): void {
 interface Sandbox {
   readonly pod: string;
   readonly ports: PodPorts;
-  /** IPv4 first. */
+  /** The pod's IP addresses, IPv4 first. */
   readonly addresses: string[];
 }
 
 /**
- * The ordinary pods of one node, each with its own network namespace and server. The CNI plugins
- * `bridge` and `host-local` connect them to `cni0`, as they do for Flannel.
+ * The application pods of one node in a lab with an overlay. Each has its own network namespace and
+ * server. The CNI plugins `bridge` and `host-local` connect them to `cni0`, as they do for Flannel.
  */
 export class CniPods implements NodePods {
   readonly #lab: string;
@@ -51,6 +55,7 @@ export class CniPods implements NodePods {
     return this.#sandboxes.get(uid)?.addresses ?? [];
   }
 
+  /** Creates a pod's network namespace and starts its server, unless the pod has them already. */
   async serve(uid: string, pod: string, ports: PodPorts): Promise<void> {
     if (this.#sandboxes.has(uid)) return;
     await run("ip", ["netns", "add", this.#namespaceOf(uid)]);
@@ -68,13 +73,15 @@ export class CniPods implements NodePods {
     }
   }
 
+  /** Stops a pod's server, and deletes its network namespace. */
   async release(uid: string): Promise<void> {
     if (this.#sandboxes.delete(uid)) await this.#remove(uid);
   }
 
-  /** The servers are gone already. The kubelet serves each pod again when the power is back. */
+  /** Does nothing, because the power failure has already killed the servers. */
   powerOff(): void {}
 
+  /** Deletes the namespaces from before the power failure. Each pod is then served again. */
   async powerOn(): Promise<void> {
     await Promise.all([...this.#sandboxes.keys()].map((uid) => this.release(uid)));
   }
@@ -85,7 +92,7 @@ export class CniPods implements NodePods {
     await run("ip", ["netns", "delete", this.#namespaceOf(uid)]);
   }
 
-  /** Returns when the server listens. */
+  /** Starts the server of a pod, and returns when it listens. */
   async #startServer(uid: string, { pod, ports, addresses }: Sandbox): Promise<void> {
     const node = this.#host.name;
     const endpoints = addresses.flatMap((address) =>
@@ -97,7 +104,7 @@ export class CniPods implements NodePods {
     await once(server.stdout, "data", { signal: AbortSignal.timeout(60_000) });
   }
 
-  /** Returns the plugin's result, in JSON. See the CNI specification 1.0.0. */
+  /** Runs the CNI plugin `bridge`, and returns its result in JSON (CNI specification 1.0.0). */
   async #callPlugin(command: "ADD" | "DEL", uid: string): Promise<string> {
     const env = {
       PATH: searchPath(),

@@ -6,6 +6,7 @@ import { inNetworkNamespace } from "../network-namespace.ts";
 
 const TIMEOUT_MS = 2000;
 
+/** The target of an HTTP probe, like the field `httpGet` of a container's probe. */
 export interface HttpProbe {
   /** An IP address. */
   readonly host: string;
@@ -29,7 +30,10 @@ export function httpProbeSucceeds(namespace: string, probe: HttpProbe): Promise<
   }).catch(() => false);
 }
 
-/** Node.js opens its sockets asynchronously, when the thread has left the namespace again. */
+/**
+ * Connects from a network namespace. It opens the socket with libc, because Node.js opens its own
+ * sockets asynchronously, when the thread has left the namespace again.
+ */
 function connectFrom(namespace: string, { host, port }: HttpProbe): Socket {
   const fd = inNetworkNamespace(namespace, () => openIpDescriptor(host, "tcp"));
   try {

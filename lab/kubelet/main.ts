@@ -37,7 +37,15 @@ import {
   statusMatches,
 } from "./pods.ts";
 
-/** A command for the kubelet simulator. The answer is `{}` or `{"error": "..."}`. */
+/**
+ * A command for the kubelet simulator. The answer is `{}` or `{"error": "..."}`.
+ *
+ * - `power` turns a node off or on.
+ * - `reach` says whether the node's kubelet can reach the API server.
+ * - `speaker` kills, stops, or starts the node's speaker.
+ * - `kernelStopped` restarts the uptime that the node's programs see.
+ * - `ping` does nothing, and shows that the simulator runs.
+ */
 export type KubeletCommand =
   | { readonly kind: "power"; readonly node: string; readonly on: boolean }
   | { readonly kind: "reach"; readonly node: string; readonly on: boolean }
@@ -45,10 +53,13 @@ export type KubeletCommand =
   | { readonly kind: "kernelStopped"; readonly node: string }
   | { readonly kind: "ping" };
 
-/** A stopped backend continues to answer for this time, while its endpoints are removed. */
+/** How long a deleted application pod still answers, while its endpoints are removed. */
 const DRAIN_MS = 1500;
 const DEFAULT_GRACE_SECONDS = 30;
-/** A kubelet compares its pods with the API every 10 seconds. This one takes the worst case. */
+/**
+ * Time until the simulator reverts Herald's change of a pod's Ready condition. A kubelet compares
+ * its pods with the API every 10 seconds, so this is the longest that it would take.
+ */
 const REVERT_MS = 10_000;
 const RETRY_MS = 250;
 const KUBELET_PORT = 10_250;
@@ -64,13 +75,13 @@ class KubeletSimulator {
   readonly #programs = new Map<string, PodProgram>();
   readonly #nodes = new Map<string, Node>();
   readonly #pods = new Map<string, Pod>();
-  /** The node of a pod, before the API shows it. */
+  /** The node that the simulator chose for each pod (by uid), which the API may not show yet. */
   readonly #bound = new Map<string, string>();
-  /** Pods that are being processed. True if they must be processed again. */
+  /** The pods that are being synced, by uid. True if a pod must be synced again afterwards. */
   readonly #syncing = new Map<string, boolean>();
-  /** Number of power failures of a pod's node. */
+  /** How often each pod's node has lost power, by uid. Application pods report it as restarts. */
   readonly #powerLosses = new Map<string, number>();
-  /** When a pod's mark gets reverted (Unix milliseconds). */
+  /** When to revert each pod that Herald has marked as not ready, by uid (Unix milliseconds). */
   readonly #revertAt = new Map<string, number>();
   /** For each node that has lost power: this machine's uptime at that moment, in seconds. */
   readonly #bootedAt = new Map<string, number>();
@@ -176,8 +187,8 @@ class KubeletSimulator {
   }
 
   /**
-   * Processes the pod. This never happens twice at the same time. If the pod changes meanwhile,
-   * it's processed again.
+   * Brings a pod to its desired state. Only one sync of a pod runs at a time. If the pod changes
+   * meanwhile, it's synced again.
    */
   #queueSync(uid: string): void {
     if (this.#syncing.has(uid)) {
@@ -187,7 +198,8 @@ class KubeletSimulator {
     this.#syncing.set(uid, false);
     void this.#syncPod(uid)
       .catch((error: unknown) => {
-        // Another program did it first, or the API server is down.
+        // With 404 or 409, another program has deleted or changed the pod. Other errors, such as an
+        // API server that is down, need a retry.
         if (!(error instanceof ApiError && (error.status === 404 || error.status === 409))) {
           console.log(
             `${this.#pods.get(uid)?.metadata.name ?? uid}: ` +
@@ -249,7 +261,10 @@ class KubeletSimulator {
     await this.#backends.get(node)?.serve(uid, pod.metadata.name, portsOf(pod), pod.status?.podIP);
   }
 
-  /** False while the program can't start, because a Secret or its ServiceAccount is missing. */
+  /**
+   * Starts the program of a pod, such as a speaker, unless it runs already. Returns false while it
+   * can't start, because a Secret or its ServiceAccount is missing.
+   */
   async #runProgram(uid: string, pod: Pod, host: Host, program: string): Promise<boolean> {
     let running = this.#programs.get(uid);
     if (!running) {
@@ -301,7 +316,8 @@ class KubeletSimulator {
       this.#revertAt.delete(uid);
       return false;
     }
-    // Kubernetes marks the pods of a Node that isn't ready, which took longer than REVERT_MS.
+    // Only Herald's change, with the reason NodeDown, has to wait. Kubernetes itself changes the
+    // condition when a Node isn't ready, and by then more than REVERT_MS have passed.
     if (!pod.status?.conditions?.some(({ reason }) => reason === "NodeDown")) return true;
     const at = this.#revertAt.get(uid) ?? Date.now() + REVERT_MS;
     this.#revertAt.set(uid, at);
@@ -310,7 +326,7 @@ class KubeletSimulator {
     return false;
   }
 
-  /** Stops a pod as a kubelet does: stops it, waits, and then deletes it from the API. */
+  /** Terminates a pod as a kubelet does: waits, stops it, and then deletes it from the API. */
   async #end(uid: string, pod: Pod, node: string): Promise<void> {
     const graceMs = (pod.metadata.deletionGracePeriodSeconds ?? DEFAULT_GRACE_SECONDS) * 1000;
     const sleepMs = (pod.spec.containers[0]?.lifecycle?.preStop?.sleep?.seconds ?? 0) * 1000;

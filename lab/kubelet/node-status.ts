@@ -3,7 +3,10 @@ import { pause } from "../poll.ts";
 import { type Api, ApiError } from "./api.ts";
 import { HOSTNAME_LABEL, type Node, isConditionTrue } from "./pods.ts";
 
-/** A quarter of the Kubernetes default, so that a lost node shows sooner. */
+/**
+ * Time between two renewals of a Node's Lease. A real kubelet takes 10 s, but the lab also has a
+ * shorter grace period for Nodes, so that a lost node becomes NotReady sooner.
+ */
 const LEASE_RENEWAL_MS = 4000;
 const LEASE_RETRY_MS = 1000;
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -15,9 +18,9 @@ const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 export class NodeStatusReporter {
   readonly host: Host;
   readonly #api: Api;
-  /** The node's machine runs. */
+  /** Whether the node has power. */
   powered = true;
-  /** The node's network reaches the API server. */
+  /** Whether the network lets the node reach the API server. */
   reachable = true;
 
   constructor(api: Api, host: Host) {
@@ -25,7 +28,7 @@ export class NodeStatusReporter {
     this.host = host;
   }
 
-  /** Whether a kubelet on this node could reach the API server. */
+  /** Whether the node's kubelet can report to the API server: it has power and a network. */
   get online(): boolean {
     return this.powered && this.reachable;
   }
@@ -35,7 +38,7 @@ export class NodeStatusReporter {
     while (!(await this.#try(() => this.register(kubeletVersion)))) await pause(200);
     for (;;) {
       const renewed = !this.online || (await this.#try(() => this.#renew()));
-      // After an outage of the API server, the Node must not become unknown.
+      // Retry sooner after a failure, or the Node would become Unknown after an API server outage.
       await pause(renewed ? LEASE_RENEWAL_MS : LEASE_RETRY_MS);
     }
   }
@@ -45,7 +48,7 @@ export class NodeStatusReporter {
     if (this.online && !isConditionTrue(node, "Ready")) await this.#try(() => this.#reportReady());
   }
 
-  /** Called when the power or the network is back. */
+  /** Renews the Lease and reports the Node as Ready at once, when its power or network is back. */
   async resume(): Promise<void> {
     await this.#try(async () => {
       await this.#renew();

@@ -16,29 +16,36 @@ import type { BackendEndpoint, BackendCommand } from "./backend-server.ts";
 
 const run = promisify(execFile);
 
-/** Pods have the numbers 2 to 253. 1 is the gateway, and 254 the pods' namespace itself. */
+/**
+ * The lowest number of a pod, which is the last part of its addresses. 1 is the gateway, and 254
+ * belongs to the pods' network namespace itself.
+ */
 const FIRST_POD = 2;
 const LAST_POD = 253;
 
 /** After this time, a pod counts as Ready even if it doesn't listen yet. */
 const LISTEN_BUDGET_MS = 5000;
 
+/** The ports on which a pod listens. */
 export type PodPorts = readonly { readonly port: number; readonly protocol: "TCP" | "UDP" }[];
 
-/** The ordinary pods of one node. */
+/** What the kubelet simulator needs to run the application pods of one node, in any pod network. */
 export type NodePods = Pick<
   PodBackends,
   "addressesOf" | "serve" | "release" | "powerOff" | "powerOn"
 >;
 
-/** An ordinary pod on a node. */
+/** An application pod on this node, with the number from which its addresses are derived. */
 interface Placed {
   readonly number: number;
   readonly pod: string;
   readonly ports: PodPorts;
 }
 
-/** Starts `backend-server.ts`. Its record and its log have the name `backend-OWNER`. */
+/**
+ * Starts the server that answers for application pods, in a network namespace. Its record and its
+ * log have the name `backend-OWNER`, where the owner is a node or a pod.
+ */
 export function spawnBackendServer(
   processes: ProcessTable,
   owner: string,
@@ -55,7 +62,10 @@ export function spawnBackendServer(
   return child;
 }
 
-/** The ordinary pods of one node: their addresses, and the server that answers on all of them. */
+/**
+ * Simulates the application pods of one node. They share one network namespace, which has all their
+ * addresses, and one server that answers on each of them.
+ */
 export class PodBackends {
   readonly #lab: string;
   readonly #host: Host;
@@ -106,12 +116,13 @@ export class PodBackends {
     });
   }
 
-  /** The node lost power, so the server is gone already. */
+  /** Forgets the server, which the node's power failure has already killed. */
   powerOff(): void {
     this.#powered = false;
     this.#server = undefined;
   }
 
+  /** Restores the pods' addresses, and starts their server again. */
   powerOn(): Promise<void> {
     this.#powered = true;
     return this.#serialize(async () => {
@@ -121,8 +132,8 @@ export class PodBackends {
   }
 
   /**
-   * One change at a time: an address exists before a server listens on it, and is removed before
-   * another pod gets it.
+   * Runs a change after all earlier ones have ended. So an address exists before a server listens
+   * on it, and is removed before another pod gets it.
    */
   #serialize(change: () => Promise<void>): Promise<void> {
     const done = this.#last.then(change);

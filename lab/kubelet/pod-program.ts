@@ -29,7 +29,7 @@ const FAST_PROBE_MS = 250;
 const SLOW_PROBE_MS = 3000;
 const FIRST_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 8000;
-/** After a run of this length, the delay before a restart is the shortest again. */
+/** If a program has run for this long before it exits, its restart backoff is reset. */
 const LONG_RUN_MS = 10_000;
 /** Default of Herald's flag --health-probe-port. */
 const HEALTH_PORT = 17472;
@@ -42,7 +42,7 @@ export interface PodProgramOptions {
   readonly program: string;
   readonly kubeconfig: string;
   readonly processes: ProcessTable;
-  /** Directories that stand for the pod's volumes, by the path where the pod has them. */
+  /** The directories on this machine that contain the pod's volumes, by mount path. */
   readonly volumes: ReadonlyMap<string, string>;
   /** This machine's uptime when the node rebooted, in seconds. Undefined if it never did. */
   readonly bootedAt: () => number | undefined;
@@ -96,7 +96,7 @@ export class PodProgram {
     this.#setReady(false);
   }
 
-  /** Kills the program, which restarts after a delay. */
+  /** Kills the program, which restarts after a delay. Returns false if it isn't running. */
   kill(): boolean {
     return this.#record !== undefined && signalProcess(this.#record, "SIGKILL");
   }
@@ -123,7 +123,10 @@ export class PodProgram {
     this.#scheduleProbe(FAST_PROBE_MS);
   }
 
-  /** Only Herald's pods get the requests and limits that they ask for. */
+  /**
+   * The command line that starts the program. For Herald's own pods, it also enters a cgroup with
+   * their requests and limits.
+   */
   #argv(): readonly string[] {
     const { lab, pod, program } = this.#options;
     const command = this.#override.command ?? [NODE, program];
@@ -190,7 +193,7 @@ export class PodProgram {
   #environment(): Record<string, string> {
     const { pod, host, kubeconfig } = this.#options;
     const fields: Record<string, string> = {
-      // The API server leaves out the value of an empty variable.
+      // A variable with neither a value nor a fieldRef is empty: the API server drops empty values.
       "": "",
       "metadata.name": pod.metadata.name,
       "metadata.namespace": pod.metadata.namespace ?? "",
@@ -218,7 +221,7 @@ export class PodProgram {
     return { ...environment, ...this.#override.env };
   }
 
-  /** The real path of a file in one of the pod's volumes. Other texts stay the same. */
+  /** Translates a path in one of the pod's volumes to this machine. Other values stay the same. */
   #onThisMachine(value: string): string {
     for (const [mountPath, folder] of this.#options.volumes) {
       if (value === mountPath || value.startsWith(`${mountPath}/`)) {
@@ -229,7 +232,10 @@ export class PodProgram {
   }
 }
 
-/** The start of a command that sees its node's uptime, if the kernel has time_namespaces(7). */
+/**
+ * A prefix for a command, with which the command sees the uptime since its node's simulated reboot.
+ * Empty if the node never rebooted, or if the kernel has no time_namespaces(7).
+ */
 function withUptimeSince(bootedAt: number | undefined): string[] {
   if (bootedAt === undefined || !existsSync("/proc/self/ns/time")) return [];
   // On older kernels, exec doesn't enter the namespace, and the program couldn't start a thread.
@@ -238,9 +244,9 @@ function withUptimeSince(bootedAt: number | undefined): string[] {
 }
 
 /**
- * Stands in for a pod's CPU request. Otherwise, a speaker that restarts beside other labs on the
- * same cores needs longer than its hold. With autogroups, only the second setting counts
- * (sched(7)).
+ * Raises the scheduling priority of a process, as a substitute for a pod's CPU request. Otherwise,
+ * a speaker that restarts beside other labs on the same cores takes so long that it loses its VIPs.
+ * With autogroups, only the nice value of the group counts (sched(7)), so both are set.
  */
 export function grantCpuRequest(pid: number, nice = -10): void {
   try {

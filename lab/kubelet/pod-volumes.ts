@@ -5,10 +5,10 @@ import type { LabFolder } from "../cluster/state.ts";
 import { type Api, ApiError } from "./api.ts";
 import { type Pod, overrideOf } from "./pods.ts";
 
-/** The lab doesn't renew tokens. */
+/** The lifetime of a pod's token. It's a year, because the lab doesn't renew tokens. */
 const TOKEN_SECONDS = 365 * 86_400;
 
-/** The directory of a pod's volumes below the lab's. */
+/** The directory that contains a pod's volumes, inside the lab's directory. */
 function folderOf(labPath: string, uid: string): string {
   return join(labPath, "volumes", uid);
 }

@@ -62,17 +62,20 @@ export interface PodContainer {
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
 }
 
-/** Changes for a program on one node. */
+/**
+ * Changes to how a pod's program runs on one node, so that a test can treat one speaker
+ * differently.
+ */
 export interface ProgramOverride {
   /** Runs in place of Node.js and the program, as the `command` of a container does. */
   readonly command?: readonly string[];
-  /** More arguments. */
+  /** Arguments that are appended to the container's. */
   readonly args?: readonly string[];
-  /** Environment with priority over the pod's own. */
+  /** Environment variables that override the container's. */
   readonly env?: Readonly<Record<string, string>>;
   /** Time between two readiness probes while the program is ready. The default is 3 s. */
   readonly probeIntervalMs?: number;
-  /** Keys of its Secret volumes with another text. */
+  /** Replaces the content of these files in the pod's Secret volumes, by key. */
   readonly secret?: Readonly<Record<string, string>>;
 }
 
@@ -89,19 +92,24 @@ export interface Node extends ApiObject {
 
 /** Annotation of a pod. With "false", the pod isn't Ready, but continues to answer. */
 export const READY_ANNOTATION = "lab.herald/ready";
-/** Annotation of a pod. While it has this, its kubelet is late, and doesn't report its status. */
+/**
+ * Annotation of a pod that simulates a slow kubelet: while it's set, the pod's status isn't
+ * updated.
+ */
 export const LATE_ANNOTATION = "lab.herald/late";
 /** Annotation of a pod: path of a JavaScript program that runs as this pod, on its node. */
 export const PROGRAM_ANNOTATION = "lab.herald/program";
 /** Annotation of a pod: JSON, a `ProgramOverride` by node name. */
 export const OVERRIDES_ANNOTATION = "lab.herald/overrides";
+/** The label with a Node's name. */
 export const HOSTNAME_LABEL = "kubernetes.io/hostname";
+/** The Kubernetes namespace in which Herald runs. */
 export const HERALD_NAMESPACE = "metallb-system";
 
-/** Ports of a pod without any, because many images don't list theirs. */
+/** The ports of a pod whose containers declare none, as many manifests don't. */
 const DEFAULT_PORTS = [{ containerPort: 80 }, { containerPort: 8080 }] as const;
 
-/** `controller` or `speaker` when the pod is one of Herald's. */
+/** Which of Herald's programs this pod runs. Undefined if the pod isn't one of Herald's. */
 export function componentOf(pod: Pod): "controller" | "speaker" | undefined {
   return pod.metadata.namespace === HERALD_NAMESPACE ? heraldComponentOf(pod) : undefined;
 }
@@ -115,7 +123,7 @@ export function programOf(pod: Pod, heraldFolder: string): string | undefined {
   );
 }
 
-/** Changes for this pod's program on its node. */
+/** The changes for this pod's program on a node, from the annotation `OVERRIDES_ANNOTATION`. */
 export function overrideOf(pod: Pod, node: string): ProgramOverride {
   const overrides = JSON.parse(
     pod.metadata.annotations?.[OVERRIDES_ANNOTATION] ?? "{}",
@@ -136,6 +144,7 @@ export function portsOf(pod: Pod): { port: number; protocol: "TCP" | "UDP" }[] {
   );
 }
 
+/** Whether a Pod or a Node has a condition of this type with the status True. */
 export function isConditionTrue(object: Pod | Node, type: string): boolean {
   return (
     object.status?.conditions?.some(
@@ -144,7 +153,10 @@ export function isConditionTrue(object: Pod | Node, type: string): boolean {
   );
 }
 
-/** Name of the only node that a DaemonSet or a nodeSelector allows. */
+/**
+ * The node to which a pod is pinned, by a DaemonSet's node affinity or by a nodeSelector for the
+ * hostname. Undefined if the pod isn't pinned.
+ */
 export function requestedNode(pod: Pod): string | undefined {
   const terms =
     pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
@@ -156,8 +168,9 @@ export function requestedNode(pod: Pod): string | undefined {
 }
 
 /**
- * The node for a pod. It's the requested one, or else a matching node with the fewest pods of the
- * same owner, the fewest pods, and the first name, in this order. Undefined if there is none.
+ * Schedules a pod. It gets the node to which it's pinned, or else a Ready node that matches its
+ * nodeSelector: the one with the fewest pods of the same owner, then the fewest pods, then the
+ * first name. Undefined if no node is suitable.
  */
 export function chooseNode(
   pod: Pod,
@@ -195,14 +208,17 @@ export function chooseNode(
   return counted[0]?.name;
 }
 
-/** The state of the pod according to its status. */
+/** The parts of a running pod's state that its kubelet reports in the pod's status. */
 export interface PodState {
   readonly ips: readonly string[];
   readonly ready: boolean;
   readonly restarts: number;
 }
 
-/** Whether the status is the one that the kubelet last sent. Others change only `Ready`. */
+/**
+ * Whether the pod's status already shows this state. It compares the condition `ContainersReady`,
+ * because other programs than the kubelet can change `Ready`.
+ */
 export function statusMatches(pod: Pod, view: PodState): boolean {
   return (
     pod.status?.phase === "Running" &&

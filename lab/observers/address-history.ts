@@ -7,13 +7,13 @@ import { programPath } from "../programs.ts";
 
 /**
  * Watches the addresses of the Services in the default namespace, so that a test can check that an
- * address never changed, not even for a moment. It uses one watch, which ends with the API server.
+ * address never changed, not even for a moment. If the watch ends, it starts a new one.
  */
 export class AddressHistory {
   readonly #argv: readonly string[];
   #child: ChildProcess | undefined;
   #stopped = false;
-  /** Addresses in the order in which a Service showed them; undefined while it showed none. */
+  /** The addresses that each Service has shown, the oldest first. Undefined means none. */
   readonly #seen = new Map<string, (string | undefined)[]>();
   readonly #doubled: string[] = [];
 
@@ -63,8 +63,8 @@ export class AddressHistory {
   }
 
   /**
-   * One line per address that a Service lost or changed, and per address that two Services had at
-   * the same time.
+   * Describes what went wrong, with one line per Service that lost or changed its address, and one
+   * per address that two Services had at the same time.
    */
   moves(): string[] {
     const moved = [...this.#seen].flatMap(([name, addresses]) => {

@@ -6,7 +6,7 @@ import {
   leaderSequenceOf,
 } from "./answer-watch.ts";
 
-/** First answers after another MAC's answer: `b0 c100`. */
+/** Parses changes of the answering MAC: `b0 c100` means b at 0 ms, and then c at 100 ms. */
 function macChanges(text: string): AnswerSeen[] {
   return text
     .split(" ")
@@ -14,7 +14,7 @@ function macChanges(text: string): AnswerSeen[] {
     .map((word) => ({ mac: word.slice(0, 1), atMs: Number(word.slice(1)) }));
 }
 
-test("who had the address, in turn", () => {
+test("lists the nodes that led the address, in order", () => {
   expect(leaderSequenceOf(macChanges(""))).toStrictEqual([]);
   expect(leaderSequenceOf(macChanges("b0"))).toStrictEqual(["b"]);
   expect(leaderSequenceOf(macChanges("b0 c200 d400"))).toStrictEqual(["b", "c", "d"]);
@@ -30,7 +30,7 @@ test("a request that both nodes answer during a handover counts as one move, in 
   expect(longestOverlapMs(macChanges("b0 c201 b300 c301"))).toBe(100);
 });
 
-test("of two that claim at the same time, one had it", () => {
+test("of two nodes that claim at the same time, only one counts as a leader", () => {
   expect(leaderSequenceOf(macChanges("b0 d300 c310"))).toStrictEqual(["b", "c"]);
   expect(longestOverlapMs(macChanges("b0 d300 c310"))).toBe(10);
   expect(leaderSequenceOf(macChanges("b0 c300 b2000 c2020")), "a split heals").toStrictEqual([
@@ -40,7 +40,7 @@ test("of two that claim at the same time, one had it", () => {
   expect(longestOverlapMs(macChanges("b0 c300 b2000 c2020"))).toBe(20);
 });
 
-test("two nodes that both continue to answer are a long contest", () => {
+test("two nodes that both continue to answer are a long overlap", () => {
   expect(longestOverlapMs(macChanges("b0 c400 b500 c600 b700 c800 b900 c1000"))).toBe(600);
   expect(longestOverlapMs(macChanges("b0"))).toBe(0);
   expect(longestOverlapMs(macChanges("b0 c400 d800"))).toBe(0);

@@ -7,24 +7,23 @@ import { programPath } from "../programs.ts";
 const REQUEST_INTERVAL = "0.1";
 
 /**
- * During a handover, or if two nodes claim an address at the same time, both answer until one
- * receives the other's claim. A node that answered for less than this time doesn't count as a
- * leader. Milliseconds.
+ * A node that answered for at most this time doesn't count as a leader. During a handover, or if
+ * two nodes claim an address at the same time, both answer until one receives the other's claim.
  */
 const MAX_OVERLAP_MS = 150;
 
-/** An answer, as captured on the client's interface. */
+/** An ARP reply, as captured on the client's interface: its time (Unix ms), and the MAC in it. */
 export interface AnswerSeen {
   readonly atMs: number;
   readonly mac: string;
 }
 
-/** The answers to the client's continuous ARP requests. */
+/** A summary of the replies to the client's continuous ARP requests for one address. */
 export interface AnswersSeen {
   readonly answers: number;
   /** Every MAC that answered. */
   readonly macs: readonly string[];
-  /** The first answer of each MAC after another MAC's. */
+  /** The first reply, and each reply that has another MAC than the reply before it. */
   readonly macChanges: readonly AnswerSeen[];
   /**
    * Longest time from a request without an answer to the next answer, in milliseconds. Times in
@@ -33,7 +32,10 @@ export interface AnswersSeen {
   readonly longestGapMs: number;
 }
 
-/** Sends ten ARP requests a second from the client, and captures the answers. */
+/**
+ * Shows which nodes answer ARP for an address over time. It sends ten ARP requests a second from
+ * the lab's client, and captures the replies.
+ */
 export class AnswerWatch {
   readonly #asker: ChildProcess;
   readonly #capture: Capture;
@@ -55,7 +57,7 @@ export class AnswerWatch {
     return new AnswerWatch(asker, capture);
   }
 
-  /** Stops sending requests. */
+  /** Stops sending requests, and returns a summary of the replies. */
   async stop(): Promise<AnswersSeen> {
     this.#asker.kill("SIGKILL");
     const frames = (await this.#capture.stop()).map((line) => {
@@ -93,8 +95,9 @@ export function longestGapMs(
 }
 
 /**
- * The leaders of the address, in order: the first node that answered, all nodes that answered for
- * longer than `MAX_OVERLAP_MS`, and the last one.
+ * The MACs of the nodes that led the address, in order: the first that answered, each that answered
+ * for longer than `overlapMs`, and the last. For example, if the MAC changes to b at 0 ms, c at
+ * 200, b at 201, and c at 300, the result is [b, c].
  */
 export function leaderSequenceOf(
   macChanges: readonly AnswerSeen[],
@@ -109,7 +112,10 @@ export function leaderSequenceOf(
   return had.filter((mac, index) => mac !== had[index - 1]);
 }
 
-/** The longest time (ms) in which several nodes' answers alternated faster than `overlapMs`. */
+/**
+ * The longest time (ms) in which several nodes answered at once, which shows as a MAC that changes
+ * again within `overlapMs`.
+ */
 export function longestOverlapMs(
   macChanges: readonly AnswerSeen[],
   overlapMs = MAX_OVERLAP_MS,

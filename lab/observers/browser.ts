@@ -50,7 +50,11 @@ export class Browser {
     });
   }
 
-  /** @param namespace the full name of a network namespace; by default, this process's */
+  /**
+   * Starts Chromium, and opens the URL in it.
+   *
+   * @param namespace the full name of a network namespace; by default, this process's
+   */
   static async open(namespace: string | undefined, url: string): Promise<Browser> {
     const profile = mkdtempSync(join(tmpdir(), "herald-browser-"));
     const chromium = [
@@ -80,7 +84,7 @@ export class Browser {
   }
 
   /**
-   * Sends a command, and returns its result.
+   * Sends a command of the DevTools protocol, and returns its result.
    *
    * @throws Error if the browser refuses it, or doesn't answer within 90 seconds
    */
@@ -97,7 +101,7 @@ export class Browser {
     return answer.promise.finally(() => clearTimeout(timer));
   }
 
-  /** The value of an expression in the page. */
+  /** Evaluates a JavaScript expression in the page, and returns its value. */
   async evaluate(expression: string): Promise<unknown> {
     const { result } = await this.send("Runtime.evaluate", { expression, returnByValue: true });
     return (result as { value?: unknown }).value;

@@ -27,15 +27,15 @@ export interface Capture {
 /** Time for tcpdump to start on a busy machine. */
 const LISTEN_BUDGET_MS = 60_000;
 
-/** Place and filter of the capture. */
+/** Where to capture, which frames (a filter of tcpdump), and the directory for the pcap file. */
 export interface CaptureOptions {
   readonly namespace: string;
   readonly host: string;
   readonly filter: string;
   readonly folder: string;
-  /** eth0 when left out. */
+  /** The network interface. The default is eth0. */
   readonly device?: string;
-  /** Bytes to keep of each frame. With a small value, tcpdump's buffer holds a long burst. */
+  /** Bytes to keep of each frame. With few, tcpdump's buffer has room for a long burst. */
   readonly snapLength?: number;
 }
 
@@ -50,8 +50,8 @@ export async function startCapture(options: CaptureOptions): Promise<Capture> {
   mkdirSync(options.folder, { recursive: true });
   captures += 1;
   const path = join(options.folder, `${options.host}-${process.pid}-${captures}.pcap`);
-  // By default, it would run as the user tcpdump, who can't write here. With -U, it writes each
-  // frame at once.
+  // Without -Z, tcpdump would run as the user tcpdump, who can't write here. With -U, it writes
+  // each frame at once.
   const argv = [
     programPath("tcpdump"),
     "-i",

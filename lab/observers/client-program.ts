@@ -6,8 +6,9 @@ import { CLIENT, type Lab } from "../lab.ts";
 import { NODE } from "../programs.ts";
 
 /**
- * One of our programs on the lab's client, or in another network namespace. It has its own process,
- * so that nothing delays it. It prints JSON lines, and ends when its standard input ends.
+ * A Node.js program that a test runs on the lab's client, or in another network namespace. It has
+ * its own process, so that the test's work doesn't delay it. The program must print one JSON value
+ * per line, and end when its standard input ends.
  */
 export class ClientProgram<Line> {
   /** The output so far. */

@@ -16,7 +16,7 @@ import {
   untilAnswerFrom,
 } from "./observe.ts";
 
-/** The leader of a Service. */
+/** A Service's VIP, and the node that leads it according to the ServiceL2Status. */
 export interface Leadership {
   readonly address: string;
   readonly node: string;
@@ -60,9 +60,10 @@ async function settledLeaders(
 }
 
 /**
- * Waits until statuses and ARP replies match, while both can still change.
+ * Waits until, for each of these Services, only the node in its ServiceL2Status answers ARP. Each
+ * attempt reads the statuses again, because the leaders can still change.
  *
- * @returns the leaders then
+ * @returns the leaders, by the name of the Service
  */
 export async function expectAnswersMatchStatus(
   lab: Lab,
@@ -80,7 +81,10 @@ export async function expectAnswersMatchStatus(
   );
 }
 
-/** A few at a time, because the client's arping processes share two cores with everything else. */
+/**
+ * Calls `ask` for each item, only five at a time, because the client's arping processes share the
+ * machine's cores with everything else.
+ */
 async function askEach<T>(all: readonly T[], ask: (each: T) => Promise<void>): Promise<void> {
   const waiting = [...all];
   const asker = async (): Promise<void> => {
@@ -89,7 +93,10 @@ async function askEach<T>(all: readonly T[], ask: (each: T) => Promise<void>): P
   await Promise.all([asker(), asker(), asker(), asker(), asker()]);
 }
 
-/** Waits until another node than these leads the Service and is the only one that answers. */
+/**
+ * Waits until a node that isn't in `others` leads the Service, and is the only one that answers ARP
+ * for its address. Returns that node.
+ */
 export async function answererOtherThan(
   lab: Lab,
   name: string,
@@ -99,10 +106,13 @@ export async function answererOtherThan(
   return answeringLeader(lab, name, address, (node) => !others.includes(node));
 }
 
-/** Time without a change after which a state counts as stable. */
+/** How long a leader must stay the same to count as stable. */
 const QUIET_MS = 3000;
 
-/** Only this node answers and leads for some time. It must answer at the start and at the end. */
+/**
+ * Asserts that for three seconds, this node leads the Service, and no other node answers ARP for
+ * its address. The node itself must answer at the start and at the end.
+ */
 export async function expectLeaderStays(
   lab: Lab,
   {

@@ -17,6 +17,7 @@ export { whyNoBrowser } from "./browser.ts";
 const WITHIN = { timeoutMs: 60_000, intervalMs: 50 };
 const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, ArrowRight: 39, "/": 191 } as const;
 
+/** Controls the page of `kubectl herald ui` in a headless browser, for tests. */
 export class LivePage {
   readonly #browser: Browser;
   readonly #stopServer: () => Promise<unknown>;
@@ -73,16 +74,19 @@ export class LivePage {
     return this.text(".problems");
   }
 
+  /** The number of elements that match a CSS selector. */
   async count(selector: string): Promise<number> {
     return Number(
       await this.evaluate(`document.querySelectorAll(${JSON.stringify(selector)}).length`),
     );
   }
 
+  /** Evaluates a JavaScript expression in the page, and returns its value. */
   evaluate(expression: string): Promise<unknown> {
     return this.#browser.evaluate(expression);
   }
 
+  /** Waits until an element matches the CSS selector. */
   async waitFor(selector: string): Promise<void> {
     await eventually(async () => assert.ok(await this.count(selector), await this.text()), {
       ...WITHIN,
@@ -95,6 +99,7 @@ export class LivePage {
     await this.evaluate(`${query(selector)}.click()`);
   }
 
+  /** Presses and releases a key. */
   async press(key: keyof typeof KEY_CODES): Promise<void> {
     const event = { key, windowsVirtualKeyCode: KEY_CODES[key] };
     const text = key === "Enter" ? "\r" : "";
@@ -107,7 +112,11 @@ export class LivePage {
     await this.#browser.send("Input.insertText", { text });
   }
 
-  /** @param scale device pixels per CSS pixel */
+  /**
+   * Sets the size of the window in CSS pixels.
+   *
+   * @param scale device pixels per CSS pixel
+   */
   async resize(width: number, height: number, scale = 1): Promise<void> {
     const metrics = { width, height, deviceScaleFactor: scale, mobile: false };
     await this.#browser.send("Emulation.setDeviceMetricsOverride", metrics);
@@ -124,7 +133,7 @@ export class LivePage {
     writeFileSync(path, Buffer.from(String(data), "base64"));
   }
 
-  /** Returns the errors that the browser reported. */
+  /** Closes the browser and the server, and returns the errors that the browser reported. */
   async close(): Promise<readonly string[]> {
     await this.#browser.close();
     await this.#stopServer();

@@ -5,11 +5,11 @@ import { CLIENT, type Lab } from "../lab.ts";
 import { WITHIN } from "./observe.ts";
 
 /**
- * MACs in the answers to the client's neighbor solicitation, in lower case. Empty if there was no
- * answer.
+ * Sends neighbor solicitations for an address from the lab's client, and returns the MACs in the
+ * answers, in lower case. Empty if there was no answer.
  */
 export async function solicitNeighbors(lab: Lab, address: string): Promise<string[]> {
-  // Without -1, it waits for all answers to each request.
+  // With -m, ndisc6 waits for all answers, and not only for the first.
   const { stdout } = await lab.exec(CLIENT, [
     "ndisc6",
     "-m",
@@ -27,7 +27,7 @@ export async function solicitNeighbors(lab: Lab, address: string): Promise<strin
     .filter((line) => line !== "");
 }
 
-/** Waits until exactly this node's MAC answers. */
+/** Waits until this node, and no other, answers NDP for the address. */
 export async function expectNdpAnswerFrom(lab: Lab, address: string, node: string): Promise<void> {
   const mac = await lab.nodeMac(node);
   await eventually(

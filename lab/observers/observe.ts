@@ -5,12 +5,13 @@ import { CLIENT, type Lab } from "../lab.ts";
 import type { Capture } from "./capture.ts";
 
 /**
- * Timeout for short tasks, on a machine that is three times slower and sometimes pauses. If
- * addresses move repeatedly, Herald can wait for up to a minute (docs/contributing/leadership.md).
+ * The usual timeout of a test's waits, to spread into the options of `eventually` or `poll`. It's
+ * generous, because the machine can be three times slower than usual, and can pause. Herald itself
+ * can also wait for up to a minute (docs/contributing/leadership.md).
  */
 export const WITHIN = { timeoutMs: 90_000 } as const;
 
-/** A condition as the API spells it. */
+/** An entry of `status.conditions` of a Kubernetes object. */
 export interface ConditionView {
   readonly type: string;
   readonly status: string;
@@ -31,7 +32,7 @@ export interface ServiceView {
   };
 }
 
-/** A Service of the default namespace. */
+/** Reads a Service of the default namespace from the API server. */
 export async function serviceOf(lab: Lab, name: string): Promise<ServiceView> {
   return (await lab.read(`/api/v1/namespaces/default/services/${name}`)) as ServiceView;
 }
@@ -41,7 +42,7 @@ export async function addressOf(lab: Lab, name: string): Promise<string | undefi
   return (await serviceOf(lab, name)).status.loadBalancer.ingress?.[0]?.ip;
 }
 
-/** Waits for the Service's address: this one, or any if none is given. */
+/** Waits until the Service has an address (`expected`, if that is given), and returns it. */
 export function expectAddress(lab: Lab, name: string, expected?: string): Promise<string> {
   return eventually(
     async () => {
@@ -55,8 +56,8 @@ export function expectAddress(lab: Lab, name: string, expected?: string): Promis
 }
 
 /**
- * Addresses of all Services of type LoadBalancer in the default namespace, by name. Undefined while
- * one is pending.
+ * The addresses of all Services of type LoadBalancer in the default namespace, by name. The value
+ * is undefined for a Service that is pending.
  */
 export async function addressesOfAll(lab: Lab): Promise<Map<string, string | undefined>> {
   const jsonpath =
@@ -74,7 +75,7 @@ export async function addressesOfAll(lab: Lab): Promise<Map<string, string | und
   );
 }
 
-/** Herald's condition on a Service; undefined while there is none. */
+/** The Service's condition `metallb.io/AddressAssigned`. Undefined while there is none. */
 export async function assignedConditionOf(
   lab: Lab,
   name: string,
@@ -85,8 +86,9 @@ export async function assignedConditionOf(
 }
 
 /**
- * Waits until the condition has this status and reason, its message matches, and there is an event
- * with the same reason and text.
+ * Waits until the controller reports why it refused what a Service asks for. The Service's
+ * condition `metallb.io/AddressAssigned` must have this status and reason, and there must be an
+ * event with the reason `event`. The messages of both must match `says`.
  */
 export async function expectRefusal(
   lab: Lab,
@@ -131,7 +133,7 @@ interface EventView {
   readonly message: string;
 }
 
-/** "reason component message" of each event on a Service of the default namespace. */
+/** The events on a Service of the default namespace, each as "reason component message". */
 export async function eventsOf(lab: Lab, name: string): Promise<string[]> {
   const path = `/api/v1/namespaces/default/events?fieldSelector=involvedObject.name%3D${name}`;
   const { items } = (await lab.read(path)) as { items: EventView[] };
@@ -206,7 +208,7 @@ export async function settledLeader(lab: Lab, name: string): Promise<string> {
   );
 }
 
-/** Exactly one MAC answers the client for the address, and it's this node's. */
+/** Asserts that this node, and no other, answers the client's ARP requests for the address now. */
 export async function expectAnswerFrom(lab: Lab, address: string, node: string): Promise<void> {
   const macs = [...new Set(await lab.arping(CLIENT, address, { count: 3 }))];
   const mac = await lab.nodeMac(node);
@@ -229,10 +231,11 @@ export async function untilAnswerFrom(lab: Lab, address: string, node: string): 
 }
 
 /**
- * Waits until one node leads the Service, and only this node answers for its address, while both
- * can still change.
+ * Waits until one node leads the Service, and only this node answers for its address. Each attempt
+ * reads the leader again, because it can still change.
  *
- * @returns the node
+ * @param isWanted the wait continues while this returns false for the leader
+ * @returns the leader
  */
 export async function answeringLeader(
   lab: Lab,
@@ -265,7 +268,7 @@ export async function expectLeader(
   await untilAnswerFrom(lab, address, node);
 }
 
-/** Waits until several requests in a row have no answer. */
+/** Waits until three ARP requests in a row for the address get no answer. */
 export async function expectSilence(lab: Lab, address: string): Promise<void> {
   await eventually(
     async () => assert.deepEqual(await lab.arping(CLIENT, address, { count: 3 }), []),

@@ -22,12 +22,13 @@ export function whyNoPrometheus(): string | undefined {
     : "needs Prometheus: run 'scripts/setup all'";
 }
 
-/** One result of a query. */
+/** One series in the result of a PromQL query, with its current value. */
 export interface Sample {
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
 }
 
+/** The configuration of the lab's Prometheus: its scrape job, and its alerting rules. */
 export interface PrometheusOptions {
   /** A scrape job that discovers pods, as for a Prometheus in the cluster. */
   readonly job: object;
@@ -66,7 +67,10 @@ export class Prometheus {
     this.#lab = lab;
   }
 
-  /** Replaces an earlier one with its data. Returns when Prometheus answers queries. */
+  /**
+   * Starts Prometheus on the lab's client, and returns when it answers queries. If the lab has a
+   * Prometheus already, that one is stopped, and its data is deleted.
+   */
   static async start(lab: Lab, { job, rules }: PrometheusOptions): Promise<Prometheus> {
     const folder = labFolder(lab.name);
     const file = join(folder.path, "prometheus.yml");

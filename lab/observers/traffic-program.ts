@@ -1,7 +1,7 @@
 /**
- * Uses some addresses, and prints an `Attempt` for each new connection, each request on an open
- * one, and each UDP request. When its standard input ends, it uses each open connection once more,
- * so that no cut stays unnoticed, and waits for the results of all attempts.
+ * Sends traffic to some addresses, and prints an `Attempt` for each new connection, each request on
+ * an open one, and each UDP request. When its standard input ends, it uses each open connection
+ * once more, so that it notices every broken one, and waits for the results of all attempts.
  *
  * Usage: `node traffic-program.ts LOAD`, with a complete `Load` as JSON
  */
@@ -13,11 +13,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { BackendAnswer } from "../kubelet/backend-server.ts";
 import type { Attempt, Load } from "./traffic.ts";
 
-/** After this time, the kernel would repeat its SYN, and then back off. */
+/**
+ * The timeout for the handshake of a connection that stays open. After it, the program starts a new
+ * connection, because the kernel would repeat its SYN at growing intervals.
+ */
 const RECONNECT_MS = 1_000;
 /** A UDP request is lost after this time. On a busy machine, a pod can take seconds to answer. */
 const UDP_TIMEOUT_MS = 5_000;
-/** UDP requests that are overdue by more than this time are left out. */
+/**
+ * How far the sender of UDP requests catches up after a delay. Requests that are overdue by more
+ * than this time are never sent.
+ */
 const MAX_CATCH_UP_MS = 10;
 /** Room for the UDP answers that arrive while this process is paused. The kernel limits it. */
 const RECEIVE_BUFFER_BYTES = 1 << 20;
@@ -45,7 +51,8 @@ async function openNewConnections(): Promise<void> {
 }
 
 function forgetNeighbors(): void {
-  // An entry that waits for an answer stays if the last connections can still be queued on it.
+  // If earlier connections can still be waiting for a neighbor's MAC, flush only resolved entries.
+  // Flushing an incomplete entry would drop the packets that are queued on it.
   const overlaps = load.timeoutMs > 1000 / load.perSecond;
   const states = overlaps ? ["reachable", "stale", "delay", "probe"] : [];
   spawnSync("ip", ["neigh", "flush", "all", ...states.flatMap((state) => ["nud", state])]);
@@ -72,7 +79,7 @@ async function keepOpen(slot: number): Promise<void> {
   }
 }
 
-/** Uses one connection until it fails, or until the end. */
+/** Sends requests on one connection until it fails, or until the program ends. */
 async function useOpenConnection(address: string, slot: number): Promise<void> {
   const connection = dial(address);
   let error = await connection.established(RECONNECT_MS);
@@ -86,7 +93,7 @@ async function useOpenConnection(address: string, slot: number): Promise<void> {
   }
 }
 
-/** Sends numbered requests from each socket in turn. The backend's answer repeats the number. */
+/** Sends numbered UDP requests, round-robin over the sockets. The answer repeats the number. */
 async function sendUdpRequests(address: string): Promise<void> {
   const pending = new Map<string, (error?: string) => void>();
   const sockets = Array.from({ length: load.udpSockets }, () =>
@@ -122,14 +129,17 @@ function openUdpSocket(address: string, onAnswer: (answer: BackendAnswer) => voi
   return socket.unref();
 }
 
-/** Each step has a timeout in ms, and returns why it failed, or undefined. */
+/** A TCP connection to a pod. Each step returns why it failed, or undefined if it succeeded. */
 interface Connection {
   established(timeoutMs: number): Promise<string | undefined>;
   request(timeoutMs: number): Promise<string | undefined>;
   close(): void;
 }
 
-/** `node:http` would silently replace a connection that is reset between two requests. */
+/**
+ * Opens a connection with a minimal HTTP client of its own, because `node:http` would silently
+ * replace a connection that is reset between two requests.
+ */
 function dial(host: string): Connection {
   const socket = connect({ host, port: load.port, noDelay: true }).setEncoding("utf8");
   const failure = Promise.withResolvers<string>();

@@ -8,7 +8,7 @@ import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
 import { ClientProgram } from "./client-program.ts";
 
-/** What the client does. `DEFAULTS` has the defaults. */
+/** The traffic that the client sends to some IP addresses. `DEFAULTS` has the defaults. */
 export interface Load {
   readonly addresses: readonly string[];
   /** The TCP port of all connections. */
@@ -17,11 +17,11 @@ export interface Load {
   readonly perSecond?: number;
   /** HTTP requests on each new connection. With 0, a busy server doesn't look like an outage. */
   readonly requests?: number;
-  /** For the handshake of a new connection, and for each of its requests. */
+  /** The timeout for the handshake of a new connection, and for each of its requests. */
   readonly timeoutMs?: number;
-  /** Connections that stay open, spread over all addresses. After a cut, they reconnect. */
+  /** How many connections stay open, spread over all addresses. A broken one reconnects. */
   readonly openConnections?: number;
-  /** An open connection without an answer for this time is cut. */
+  /** An open connection that gets no answer for this time counts as cut, which means broken. */
   readonly silenceMs?: number;
   /** Time between two requests on one connection. */
   readonly pauseMs?: number;
@@ -32,7 +32,7 @@ export interface Load {
   /** UDP requests per second, to each address. One without an answer for 5 s is lost. */
   readonly udpPerSecond?: number;
   readonly udpPort?: number;
-  /** Sockets that send the UDP requests. A router can choose another next hop for each. */
+  /** How many sockets send UDP requests. A router can choose another next hop for each. */
   readonly udpSockets?: number;
 }
 
@@ -63,29 +63,33 @@ export const FREQUENT_PROBES = {
   udpPerSecond: 100,
 } as const;
 
-/** A timeout for `untilServed`, for a fault after which Herald must restore the Service. */
+/** How long Herald gets to restore a Service after a fault. Pass it to `untilServed`. */
 export const RECOVERY_MS = 60_000;
 
-/** A new connection, a request on an open one, or a UDP request. */
+/** The result of one new connection, one request on an open connection, or one UDP request. */
 export interface Attempt {
   readonly address: string;
   /** The number of the open connection, from 0. Absent for a new one. */
   readonly slot?: number;
   readonly isUdp?: boolean;
-  /** Unix ms. All addresses get their new connections at the same time. */
+  /** When the attempt began (Unix ms). New connections to all addresses begin at the same time. */
   readonly sentAt: number;
   /** When it succeeded or failed (Unix ms). */
   readonly endedAt: number;
   readonly error?: string | undefined;
-  /** The connection had worked before this error. */
+  /** Whether an open connection broke, which had worked before this error. */
   readonly isCut?: boolean;
 }
 
-/** Timeout on a busy machine. */
+/** The default timeout for waits, which is long enough for a busy machine. */
 const LONG_TIMEOUT_MS = 180_000;
-/** The share of `udpPerSecond` that must get answers. On a busy machine, the client sends less. */
+/**
+ * The share of `udpPerSecond` that must get answers for the client to count as served. It's low,
+ * because on a busy machine, the client sends fewer requests.
+ */
 const MIN_UDP_SHARE = 0.2;
 
+/** A running client that sends a `Load`, and records the result of each attempt. */
 export class Traffic {
   readonly #program: ClientProgram<Attempt>;
   readonly #load: Required<Load>;
@@ -96,7 +100,10 @@ export class Traffic {
     this.#load = load;
   }
 
-  /** Starts in this network namespace, by default the client's. No address has to work yet. */
+  /**
+   * Starts the traffic in this network namespace, by default the client's. It doesn't wait until
+   * the addresses answer.
+   */
   static async start(lab: Lab, load: Load, namespace?: string): Promise<Traffic> {
     const file = join(import.meta.dirname, "traffic-program.ts");
     const full = { ...DEFAULTS, ...load };
@@ -104,7 +111,7 @@ export class Traffic {
     return new Traffic(await ClientProgram.start(lab, file, args, namespace), full);
   }
 
-  /** Starts, and returns when all connections work. Only the attempts after that count. */
+  /** Starts the traffic, and returns when all connections work. Earlier attempts don't count. */
   static async served(lab: Lab, load: Load, namespace?: string): Promise<Traffic> {
     const traffic = await Traffic.start(lab, load, namespace);
     try {
@@ -154,7 +161,7 @@ export class Traffic {
     }, LONG_TIMEOUT_MS);
   }
 
-  /** @throws AssertionError unless the open connections still work, and none was ever cut. */
+  /** Asserts that the open connections still work, and that none of them has ever broken. */
   async expectNoCut(): Promise<void> {
     await this.untilOpen();
     assert.deepEqual(this.results().cuts, []);
@@ -165,20 +172,26 @@ export class Traffic {
     return new TrafficResults(this.#program.lines.filter(({ sentAt }) => sentAt >= since));
   }
 
-  /** Stops, and returns the results. By then, each open connection has worked again, or is cut. */
+  /**
+   * Stops the traffic, and returns the results. Each open connection sends one more request first,
+   * so that every broken one is counted.
+   */
   async stop(): Promise<TrafficResults> {
     await this.#program.stop();
     return this.results();
   }
 }
 
-/** What the client saw. */
+/** The attempts of a client, sorted by kind and result, and the outages that follow from them. */
 export class TrafficResults {
   /** The new connections, in the order in which they ended. */
   readonly opened: readonly Attempt[];
-  /** Those that failed. */
+  /** The new connections that failed. */
   readonly failed: readonly Attempt[];
-  /** The client reconnects, so there can be more cuts than open connections. */
+  /**
+   * Each time that an open connection broke. The client reconnects, so there can be more cuts than
+   * open connections.
+   */
   readonly cuts: readonly Attempt[];
   /** The UDP requests that were answered or lost. Before `stop`, others can still be pending. */
   readonly udpRequests: readonly Attempt[];

@@ -4,33 +4,41 @@ import { get } from "node:http";
 import type { RequestBucket } from "../../cli/page/model/playground.ts";
 
 const REQUESTS_PER_SECOND = 40;
-/** Shorter than the second after which the kernel repeats a SYN, which would hide a lost one. */
+/**
+ * The timeout of a request. It's shorter than the second after which the kernel repeats a SYN,
+ * because that retransmission would hide a lost packet.
+ */
 const TIMEOUT_MS = 900;
 const HISTORY_MS = 60_000;
 const BUCKET_MS = 100;
 
+/** One HTTP request, over its own connection. */
 export interface Attempt {
   /** When the client began to connect (Unix milliseconds). */
   readonly at: number;
   result: "pending" | "ok" | "failed";
 }
 
+/** Sends 40 HTTP requests a second to one address, and keeps the results of the last minute. */
 export class Client {
   readonly #address: string;
   #attempts: Attempt[] = [];
 
-  /** Runs until this process ends. `address` is an IPv4 address with a web server on port 80. */
+  /**
+   * Starts the requests, which continue until this process ends. `address` is an IPv4 address with
+   * a web server on port 80.
+   */
   constructor(address: string) {
     this.#address = address;
     setInterval(() => this.#request(), 1000 / REQUESTS_PER_SECOND);
   }
 
-  /** The attempts that began in this time (Unix milliseconds, without `to`), of the last minute. */
+  /** The attempts that began at `from` or later, and before `to` (Unix milliseconds). */
   attempts(from: number, to: number): Attempt[] {
     return this.#attempts.filter(({ at }) => at >= from && at < to);
   }
 
-  /** The finished attempts of the last minute, the oldest first. */
+  /** Counts answered and failed attempts for each 100 ms of the last minute, oldest first. */
   buckets(): RequestBucket[] {
     const groups = Map.groupBy(this.#attempts, ({ at }) => at - (at % BUCKET_MS));
     return [...groups].map(([at, attempts]) => ({
@@ -64,6 +72,7 @@ export class Client {
   }
 }
 
+/** The number of attempts with this result. */
 export function count(attempts: readonly Attempt[], result: Attempt["result"]): number {
   return attempts.filter((attempt) => attempt.result === result).length;
 }

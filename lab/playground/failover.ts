@@ -5,12 +5,16 @@ import { type Attempt, type Client, count } from "./client.ts";
 
 /** The failover is over after this number of seconds without a failed connection. */
 const CALM_SECONDS = 3;
-/** Well above the 50 seconds after which Kubernetes itself stops using a failed node's pods. */
+/**
+ * How long the failover may take. It's well above the 50 seconds after which Kubernetes itself
+ * stops using a failed node's pods.
+ */
 const MAX_SECONDS = 120;
 const START = { timeoutMs: 120_000, intervalMs: 50 };
 /** The width of a row with one character per connection. */
 const ROW_COLUMNS = 41;
 
+/** What `showFailover` needs from the cluster, which is a lab or runs on kind. */
 export interface FailoverSetup {
   readonly client: Client;
   /** The name of each node, by its MAC address in lower case. */
@@ -19,12 +23,13 @@ export interface FailoverSetup {
   readonly unplug: (node: string) => Promise<number>;
 }
 
+/** What the client saw of one failover. */
 export interface Failover {
   /** The node that lost power. */
   readonly node: string;
-  /** When that was (Unix milliseconds). */
+  /** When the node lost power (Unix milliseconds). */
   readonly unpluggedAt: number;
-  /** All connections from then on. */
+  /** All connections since the node lost power. */
   readonly attempts: readonly Attempt[];
 }
 
@@ -32,7 +37,7 @@ export interface Failover {
  * Pulls the plug of the node that the client uses, and prints a row for each second until all
  * connections work again.
  *
- * @throws Error if they don't work before, or don't within two minutes after.
+ * @throws Error if connections don't work before the failure, or two minutes after it.
  */
 export async function showFailover(setup: FailoverSetup): Promise<Failover> {
   const { client, unplug } = setup;
@@ -48,7 +53,7 @@ export async function showFailover(setup: FailoverSetup): Promise<Failover> {
   return { node, unpluggedAt, attempts };
 }
 
-/** The measured result, as sentences. */
+/** Describes in one sentence for how long connections failed, and how many. */
 export function resultOf({ node, unpluggedAt, attempts }: Failover): string {
   const last = attempts.findLast(({ result }) => result === "failed");
   if (last === undefined) return `Result: no connection failed after ${node} lost power.`;
@@ -98,7 +103,10 @@ function attemptsOfSecond(client: Client, origin: number, second: number): Promi
   return poll(finished, { ...START, what: "the client" });
 }
 
-/** Whether a whole second went well. The attempts of the latest second can still be pending. */
+/**
+ * Whether all requests were answered in the second before the latest one. The attempts of the
+ * latest second can still be pending.
+ */
 function isCalm(client: Client): boolean {
   const now = Date.now();
   const hasHistory = client.attempts(0, now - 2000).length > 0;

@@ -29,7 +29,7 @@ import { writeUserTools } from "./user-tools.ts";
 
 const NAME = "playground";
 const NODES = 3;
-/** Kubernetes' default. Tests use a shorter time. */
+/** Time until a silent Node becomes NotReady. This is Kubernetes' default, and tests use less. */
 const NODE_GRACE_SECONDS = 50;
 /** The VIP of the Service `web` in cluster.yaml. */
 const WEB = "172.20.255.200";
@@ -96,7 +96,7 @@ async function startCluster(): Promise<Lab> {
   return lab;
 }
 
-/** The playground has its own copy, so that a build in the checkout doesn't disturb it. */
+/** Builds Herald into the playground's directory, where other builds can't disturb it. */
 async function buildHerald(): Promise<void> {
   const build = join(CHECKOUT, "scripts/build.ts");
   await promisify(execFile)(NODE, [build, "--out", join(folder, "dist")]);
@@ -145,7 +145,7 @@ To use kubectl, or to be the client, run this in another terminal:
 Press Ctrl+C to remove the playground.`);
 }
 
-/** The lab's directory ends with this process. */
+/** Copies the logs to the cache directory, because the lab's /run disappears with this process. */
 function keepLogs(): void {
   const { logs, path } = labFolder(NAME);
   const source = [logs, `${path}.failed/logs`].find((candidate) => existsSync(candidate));

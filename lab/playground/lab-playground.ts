@@ -3,6 +3,10 @@ import type { Playground, PlaygroundState } from "../../cli/page/model/playgroun
 import type { Lab } from "../lab.ts";
 import type { Client } from "./client.ts";
 
+/**
+ * Lets the live page turn the lab's nodes off and on, and show the results of the client's
+ * requests.
+ */
 export class LabPlayground implements Playground {
   readonly #lab: Lab;
   readonly #client: Client;
@@ -32,7 +36,7 @@ export class LabPlayground implements Playground {
     return { unplugged: [...this.#unplugged], requests: this.#client.buckets() };
   }
 
-  /** One change at a time, however fast the user clicks. */
+  /** Runs a change after all earlier ones have ended, however fast the user clicks. */
   #serialize(change: () => Promise<void>): Promise<void> {
     const done = this.#lastChange.then(change);
     this.#lastChange = done.catch(() => undefined);

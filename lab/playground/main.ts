@@ -32,8 +32,8 @@ try {
 }
 
 /**
- * The scene is process 1 of its PID namespace. When it ends, the kernel ends all other processes
- * there, and removes their networks and their /run.
+ * Starts `inside.ts` in new namespaces, as process 1 of its PID namespace. When it ends, the kernel
+ * ends all other processes there, and removes their networks and their /run.
  */
 function startChild(): ChildProcess {
   const asRoot = isRoot ? [] : ["--user", "--map-root-user"];
@@ -46,7 +46,7 @@ function startChild(): ChildProcess {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     env: {
       ...withoutProxies(process.env),
-      // scripts/setup unpacks the programs there that the machine doesn't have.
+      // scripts/setup unpacks the programs that the machine lacks into `tools/bin`.
       PATH: [searchPath(), join(cacheFolder(), "tools/bin")].join(delimiter),
       XDG_STATE_HOME: "/run",
       TMPDIR: "/run",
@@ -63,12 +63,15 @@ function writeEnterScript({ pid }: ChildProcess): void {
   writeFileSync(join(folder, "enter"), script, { mode: 0o755 });
 }
 
-/** The lab can't reach a proxy, and needs none. */
+/** Removes variables such as `https_proxy`, because the lab can't reach a proxy, and needs none. */
 function withoutProxies(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !/_proxy$/i.test(name)));
 }
 
-/** Returns the exit code, when all processes of the scene have ended. */
+/**
+ * Tells the child to end on a signal, and sends it the ports when it asks. Returns its exit code,
+ * when all processes in its namespace have ended.
+ */
 async function supervise(child: ChildProcess): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
@@ -80,7 +83,10 @@ async function supervise(child: ChildProcess): Promise<number> {
   return code ?? 128 + constants.signals.SIGKILL;
 }
 
-/** A socket stays in the network namespace where it was opened, whichever process uses it. */
+/**
+ * Opens listening sockets on the user's machine, and passes them to the child. A socket stays in
+ * the network namespace where it was opened, whichever process uses it.
+ */
 async function sendPorts(child: ChildProcess): Promise<void> {
   for (const name of PORTS) {
     const server = createServer().listen(0, "127.0.0.1");

@@ -3,16 +3,17 @@ import type { Browser } from "../observers/browser.ts";
 import { WITHIN } from "../observers/observe.ts";
 import { poll } from "../poll.ts";
 
-/** The box of a node. */
+/** What the map shows in the box of one node. */
 export interface NodeBox {
   readonly name: string;
   readonly state: "up" | "down";
-  /** Its VIPs in the layer 2 pool. */
+  /** The VIPs from the layer 2 pool that the node leads. */
   readonly vips: readonly string[];
 }
 
 const WEB = "172.20.255.200";
 
+/** Reads the nodes from the playground's live map in a browser, and presses their buttons. */
 export class MapPage {
   readonly #browser: Browser;
 

@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import { poll } from "../poll.ts";
 import { CHECKOUT } from "../programs.ts";
 
+/** A running `npm start`, whose output a test or the recording can wait for. */
 export class NpmStart {
   /** Standard output and standard error so far. */
   output = "";
@@ -12,12 +13,12 @@ export class NpmStart {
   readonly ended: Promise<number | null>;
   readonly #child: ChildProcess;
 
-  /** @param command ends with `npm start` and its arguments. */
+  /** Starts the command, which must end with `npm start` and its arguments. */
   constructor(command: readonly [string, ...string[]], environment: NodeJS.ProcessEnv = {}) {
     const [program, ...args] = command;
     this.#child = spawn(program, args, {
       cwd: CHECKOUT,
-      // Its own process group, as in a terminal.
+      // The command gets its own process group, as in a terminal, so that Ctrl+C can be simulated.
       detached: true,
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, FORCE_COLOR: "0", ...environment },
@@ -42,7 +43,7 @@ export class NpmStart {
     return poll(match, { timeoutMs: 600_000, what: `npm start to print ${pattern}` });
   }
 
-  /** The script that selects the playground's `kubectl`. */
+  /** Waits for the path of the script that a user sources to get the playground's `kubectl`. */
   environmentScript(): Promise<string> {
     return this.waitFor(/(?<=^ {2}\. ).*env$/m);
   }

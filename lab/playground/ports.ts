@@ -3,12 +3,13 @@ import { on } from "node:events";
 import { type AddressInfo, type Server, connect } from "node:net";
 import { pipeline } from "node:stream";
 
+/** The names of the forwarded ports: one for the live page, and one for the API server. */
 export const PORTS = ["page", "apiServer"] as const;
 
 /** Servers that listen on 127.0.0.1 of the user's machine. */
 export type Ports = Readonly<Record<(typeof PORTS)[number], Server>>;
 
-/** Asks main.ts for the ports. */
+/** Asks the parent process, which runs outside the lab's namespaces, for its listening sockets. */
 export async function receivePorts(): Promise<Ports> {
   const messages = on(process, "message");
   process.send?.("ready");

@@ -31,7 +31,7 @@ process.once("SIGINT", () => void start.interrupt().then(() => process.exit(1)))
 try {
   console.log("recording: starting the playground, and waiting a minute until it's calm");
   await start.waitFor(/Press Ctrl\+C/);
-  // The node that was unplugged first has no VIPs yet.
+  // The node that `npm start` unplugged has lost its VIPs. Rebalancing gives it some again.
   await pause(SETTLE_MS / 2);
   await start.inOtherTerminal("kubectl herald rebalance --yes");
   await pause(SETTLE_MS / 2);
@@ -50,7 +50,7 @@ async function recordFailover(browser: Browser): Promise<Frame[]> {
   const map = new MapPage(browser);
   await browser.send("Emulation.setDeviceMetricsOverride", VIEWPORT);
   const { name } = await map.waitForLeader();
-  // The first picture takes longest.
+  // The first screenshot is slow, so the frames of this call are discarded.
   await film(browser, BEFORE_MS);
   const before = await film(browser, BEFORE_MS);
   await map.press(name, "Pull the plug");
@@ -68,7 +68,7 @@ async function film(browser: Browser, durationMs: number): Promise<Frame[]> {
   return frames;
 }
 
-/** Each frame lasts as long as it did on the screen. */
+/** Writes the frames as an animated WebP file. Each lasts as long as it did on the screen. */
 function encode(frames: readonly Frame[]): void {
   const folder = mkdtempSync(join(tmpdir(), "herald-recording-"));
   try {

@@ -6,6 +6,7 @@ import { labFolder } from "../cluster/state.ts";
 import { CLIENT, type Lab } from "../lab.ts";
 import { NODE, programPath, searchPath } from "../programs.ts";
 
+/** The playground for which `writeUserTools` writes the tools, and where it writes them. */
 export interface UserToolsOptions {
   readonly lab: Lab;
   /** A directory that only the user can read, with Herald's programs in `dist`. */
@@ -14,7 +15,10 @@ export interface UserToolsOptions {
   readonly server: string;
 }
 
-/** Writes a kubeconfig and the programs. Returns the shell command that selects them. */
+/**
+ * Writes a kubeconfig and the three commands to the directory. Returns the shell command that puts
+ * them into the user's environment.
+ */
 export function writeUserTools({ lab, folder, server }: UserToolsOptions): string {
   const kubeconfig = join(folder, "kubeconfig");
   const ofLab = labFolder(lab.name);
@@ -45,7 +49,7 @@ export function writeUserTools({ lab, folder, server }: UserToolsOptions): strin
   return `. ${quoted(script)}`;
 }
 
-/** A path as one word of the shell. */
+/** Quotes a path for the shell, if it has special characters. */
 function quoted(path: string): string {
   return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -76,6 +76,7 @@ const LIMITS: readonly {
   },
 ];
 
+/** A Markdown table with each limit, its value, and what happens when it's reached. */
 export function limitTable(): string {
   const rows = LIMITS.map(({ what, limit, unit, effect }) => {
     const suffix = unit === undefined ? "" : ` ${unit}`;

@@ -48,7 +48,7 @@ const ORDER = [
   "ServiceBGPStatus",
 ];
 
-/** One section per kind, with a table of its fields. */
+/** The reference of the CRDs in Markdown: one section per kind, with a table of its fields. */
 export function resourceTables(): string {
   const crds = readdirSync(CRD_FOLDER)
     .filter((file) => file.endsWith(".yaml"))

@@ -17,15 +17,16 @@ import {
 } from "yaml";
 import { CHART } from "../chart-render.ts";
 
+/** The path of the chart's values.yaml. */
 export const VALUES_FILE = join(CHART, "values.yaml");
 
-/** One line of a table. */
+/** One Helm value, as a row of the reference. */
 export interface ValueRow {
-  /** e.g. "speaker.layer2.election" */
+  /** The full name of the value, such as "speaker.layer2.election". */
   readonly path: string;
-  /** As the file writes it; "..." for a list with entries. */
+  /** The default as values.yaml writes it, or "..." for a list with entries. */
   readonly default: string;
-  /** The comment above it; empty when there is none. */
+  /** The comment above the value in values.yaml. Empty when there is none. */
   readonly text: string;
 }
 
@@ -40,7 +41,11 @@ export function valueRows(yaml: string): ValueRow[] {
   return rowsOf(contents, [], []);
 }
 
-/** @param sectionComments the comments above the section, which its first value inherits. */
+/**
+ * The rows of all values in a section and in its subsections.
+ *
+ * @param sectionComments the comments above the section, which its first value inherits.
+ */
 function rowsOf(
   section: YAMLMap,
   sectionPath: readonly string[],
@@ -90,6 +95,7 @@ export function valueTables(): string {
     .join("\n\n");
 }
 
+/** The path of the generated file from which the chart's templates read the default values. */
 export const DEFAULTS_FILE = join(CHART, "defaults.json");
 
 /** The text of DEFAULTS_FILE: the values as JSON, because a template can't read values.yaml. */
@@ -97,6 +103,7 @@ export function defaults(): string {
   return `${JSON.stringify(parseDocument(readFileSync(VALUES_FILE, "utf8")), undefined, 2)}\n`;
 }
 
+/** The path of the generated file from which the chart's templates read the names of all values. */
 export const VALUE_NAMES_FILE = join(CHART, "value-names.json");
 
 interface Schema {

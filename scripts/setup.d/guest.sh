@@ -10,13 +10,13 @@ has_guest_kernel() {
 
 setup_guest() {
   if [[ -d $guest && -d $current_nft ]]; then return; fi
-  # This needs kmod, mmdebstrap, and apt's lists.
+  # The steps below need kmod, mmdebstrap, and apt's lists.
   join_background
   step guest "unpacking Debian's kernel" install_guest
   step nft "unpacking Debian 13's nft" install_current_nft
 }
 
-# With its libraries. See test/netns/current-nft.ts.
+# Unpacks Debian 13's nft with its libraries. See test/netns/current-nft.ts.
 install_current_nft() {
   if [[ -d $current_nft ]]; then return; fi
   rm -rf --one-file-system "$current_nft.new"

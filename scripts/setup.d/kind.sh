@@ -2,7 +2,8 @@
 # Without a Docker engine, also Docker and all parts of kind's nodes. Part of scripts/setup.
 
 kind_version=v0.33.0
-# Only for nodes that we make ourselves. conda-forge has no newer version of CoreDNS.
+# The versions for the node image that scripts/kind/build-node makes.
+# conda-forge has no newer version of CoreDNS.
 etcd_version=v3.6.5
 coredns_version=v1.8.4
 
@@ -73,12 +74,12 @@ link() {
 build_kind() {
   need_go
   GOBIN=$1 go install "sigs.k8s.io/kind@$kind_version" >&2
-  # They have the files of a node that aren't programs.
+  # Keep kind's sources, which have the files of a node that aren't programs.
   cp --recursive --no-preserve=mode "$(go env GOMODCACHE)/sigs.k8s.io/kind@$kind_version" \
     "$1/sources"
 }
 
-# In a module of its own, because `go install` refuses the replace directives of etcd's.
+# Builds etcd in a new Go module, because `go install` refuses the replace directives in etcd's.
 build_etcd() {
   need_go
   mkdir "$1/module"

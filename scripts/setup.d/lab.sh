@@ -8,7 +8,8 @@ helm_version=v3.19.0
 helm4_version=v4.2.0
 traefik_version=v3.7.1
 metallb_version=$(required test/peers/metallb go.universe.tf/metallb)
-# Only its chart and manifests are used. Go checks the module against its checksum database.
+# Tests use only the chart and the manifests of this version. Go checks the module against its
+# checksum database.
 newest_metallb_version=v0.16.1
 # Kubespray installs this version. Only its manifests are used.
 oldest_metallb_version=v0.13.9
@@ -38,7 +39,7 @@ get_kubernetes() {
 
 setup_helm() { provide "helm-$helm_version" get_helm helm; }
 
-# Only tests need it. They run the chart with both major versions.
+# Only tests need Helm 4. They run the chart with both major versions.
 setup_helm4() { (helm_version=$helm4_version && setup_helm); }
 
 get_helm() {
@@ -54,7 +55,7 @@ get_helm() {
 
 setup_traefik() { provide "traefik-$traefik_version" get_traefik traefik; }
 
-# Its publisher has one file with all checksums, so `download` doesn't fit.
+# Downloads Traefik. It can't use `download`, because its publisher has one file with all checksums.
 get_traefik() {
   local name=traefik_$traefik_version site=${HERALD_DOWNLOADS:-https:/}/github.com/traefik/traefik
   local archive=${name}_linux_$architecture.tar.gz
@@ -85,7 +86,7 @@ build_metallb() {
   cp -r --no-preserve=mode "$sources/charts/metallb" "$1/install/"
 }
 
-# The chart and the manifests of the version $wanted.
+# Gets the chart and the manifests of MetalLB's version $wanted from its Go module.
 get_metallb_chart() {
   local sources
   need_go

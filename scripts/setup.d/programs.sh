@@ -1,8 +1,8 @@
 # Programs that are downloaded from their publisher or built from their Go module, in the cache.
 # Part of scripts/setup.
 
-# `provide FOLDER GET PROGRAM...` fills a directory of the cache.
-# `GET SCRATCH PROGRAM...` makes those that are missing.
+# `provide FOLDER GET PROGRAM...` makes sure that a directory of the cache has these programs.
+# For the missing ones, it calls `GET SCRATCH PROGRAM...`, which must put them into SCRATCH.
 provide() {
   local name=$1 get=$2
   shift 2
@@ -115,11 +115,11 @@ go_build() {
     -ldflags="-s -w $ldflags" "$@")
 }
 
-# `required MODULE-FOLDER MODULE`: a version has one home, the require line of a go.mod.
+# `required MODULE-FOLDER MODULE` prints the version of MODULE that the folder's go.mod requires.
 required() { sed -n "s|^require $2 ||p" "$root/$1/go.mod"; }
 
-# Names what is built from a Go module of ours, so that other sources have another name.
-# lab/programs.ts makes the same sum.
+# Prints a short hash of the sources of one of our Go modules. It's part of the name of the built
+# program's directory, so a change causes a new build. lab/programs.ts computes the same hash.
 go_sources_sum() {
   (cd "$root/$1" && export LC_ALL=C && cat go.mod $(ls go.sum 2>/dev/null) *.go | sha256 |
     cut -c1-16)

@@ -7,8 +7,9 @@ This puts the defaults back into .Values. Every template begins with it, because
 {{- end -}}
 
 {{/*
-For lists, and for what the chart copies into objects, null is the way to remove a default. So they come back only with
-their whole section. The excluded interfaces always do, because "helm upgrade --reuse-values" from MetalLB lacks them.
+Puts the defaults of one section back, recursively. Takes a dict with values and defaults.
+For lists, and for what the chart copies into objects, null is the way to remove a default. So those defaults come back only
+with their whole section. The excluded interfaces always come back, because "helm upgrade --reuse-values" from MetalLB lacks them.
 */}}
 {{- define "herald.restoreSection" -}}
 {{- $removable := list "labels" "priorityClassName" "securityContext" "strategy" "tlsConfig" "updateStrategy" -}}

@@ -25,7 +25,7 @@ the value extraDeploy of Bitnami's chart. A parent chart keeps its own templates
 
 {{/* The objects in the cluster that Services need for their VIPs, and that this chart doesn't render, as a JSON array. */}}
 {{- define "herald.essentialObjects" -}}
-{{- /* Only the switch searches all namespaces, or else any tenant could block later upgrades with an annotation. */ -}}
+{{- /* Only an upgrade from MetalLB searches all namespaces, or else any tenant could block later upgrades with an annotation. */ -}}
 {{- $searched := .Release.Namespace -}}
 {{- range (lookup "apps/v1" "DaemonSet" .Release.Namespace "").items -}}
 {{- if include "herald.isMetalLbSpeakers" . }}{{ $searched = "" }}{{ end -}}

@@ -19,7 +19,7 @@
 {{- include "herald.strings" (list (index .root.Values .component).labels $ours) -}}
 {{- end -}}
 
-{{/* Labels of its pods, with the same arguments. MetalLB's manifests have the label component, and many tutorials select by it. */}}
+{{/* Labels of a workload's pods. Takes a dict with root and component. MetalLB's manifests have the label component, and many tutorials select by it. */}}
 {{- define "herald.podLabels" -}}
 {{- $ours := include (printf "herald.%s.selectorLabels" .component) .root | fromYaml -}}
 {{- include "herald.strings" (list (dict "component" .component) (index .root.Values .component).labels $ours) -}}

@@ -4,7 +4,7 @@ So the role that grants a permission also grants the verb "obey", and a policy r
 Neither the verb nor its resource exists in the API. The templates take a dict with component ("controller" or "speaker").
 */}}
 
-{{/* The rule for the role. */}}
+{{/* The RBAC rule that grants the verb "obey", for the component's role. */}}
 {{- define "herald.obeyRule" -}}
 # Grants nothing. Herald's admission policies restrict whoever has this rule.
 - apiGroups: [metallb.io]
@@ -14,7 +14,8 @@ Neither the verb nor its resource exists in the API. The templates take a dict w
 {{- end -}}
 
 {{/*
-The entry of a policy's matchConditions. Also takes root. Administrators have "obey" by a wildcard, which also gives them "bypass".
+The entry of a policy's matchConditions that selects the component's requests. Takes a dict with component and root.
+Administrators have "obey" by a wildcard, which also gives them "bypass".
 Kubelets send most updates of pods, so they skip the checks. Roles that the chart didn't create may lack the rule.
 */}}
 {{- define "herald.obeyCondition" -}}

@@ -42,7 +42,8 @@ An upgrade doesn't, or else any tenant could block it with the name of an image.
 {{- if .Release.IsUpgrade -}}{{ .Release.Namespace }}{{- end -}}
 {{- end -}}
 
-{{/* Two controllers would overwrite each other's assignments. "helm template" has no cluster to query, so it can't detect this. */}}
+{{/* Fails if MetalLB's controller would keep running, because two controllers would overwrite each other's assignments.
+"helm template" has no cluster to query, so it can't detect this. */}}
 {{- define "herald.refuseMetalLbController" -}}
 {{- range (lookup "apps/v1" "Deployment" (include "herald.searchedNamespace" .) "").items -}}
 {{- if and .spec.replicas (regexMatch "metallb.controller" (first .spec.template.spec.containers).image) (include "herald.outlivesUpgrade" (list $ .)) -}}

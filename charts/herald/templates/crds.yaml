@@ -9,7 +9,7 @@ The annotation keeps them, and the users' resources, when the chart is uninstall
 {{- $none := "strategy: None" }}
 {{- $service := printf "{name: metallb-webhook-service, namespace: %q, path: /convert}" .Release.Namespace }}
 {{- $webhook := printf "strategy: Webhook\n    webhook:\n      conversionReviewVersions: [v1]\n      clientConfig:\n        service: %s" $service }}
-{{- /* The null removes MetalLB's webhook. The API server doesn't store it, so Argo CD would never be in sync with it. */}}
+{{- /* A null removes MetalLB's conversion webhook. The API server doesn't store the null, so Argo CD would never be in sync with it. */}}
 {{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "bgppeers.metallb.io" }}
 {{- $without := ternary (print $none "\n    webhook: null") $none (hasKey (dig "spec" "conversion" dict $live) "webhook") }}
 {{- $conversion := ternary $webhook $without (ne (include "herald.keepsConversionWebhook" .) "") }}

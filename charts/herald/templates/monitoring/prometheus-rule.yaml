@@ -2,7 +2,7 @@
 {{- with .Values.prometheus.prometheusRule }}
 {{- if .enabled }}
 {{- $fullname := include "herald.fullname" $ }}
-{{- /* The job is MetalLB's, or what another jobLabel says: a name of ours, or of the release. */}}
+{{- /* The label job is "metallb" by default. With another jobLabel, it starts with the chart's name or full name. */}}
 {{- $jobs := list "metallb" (include "herald.name" $) $fullname | uniq | join "|" }}
 {{- /* Each installation has its own rules. A scrape job may lack the label namespace. */}}
 {{- $own := printf "job=~\"(%s).*\",namespace=~\"%s|\"" $jobs $.Release.Namespace }}
@@ -90,7 +90,7 @@ active controller changes. While no controller is active, the last states count 
 {{- $rules := list }}
 {{- range $alerts }}
 {{- if (.values).enabled }}
-{{- /* The templates of Alertmanager, Slack, and PagerDuty use the first three. MetalLB's alerts have a message. */}}
+{{- /* Templates for Alertmanager, Slack, and PagerDuty use summary, description, and runbook_url. MetalLB's alerts have message. */}}
 {{- $annotations := dict "summary" .summary "description" .message "runbook_url" (printf "%stroubleshooting.md#%s" (include "herald.pages" $) .see) "message" .message }}
 {{- $rule := dict "alert" .alert "expr" .expr "labels" (.values.labels | default dict) "annotations" $annotations }}
 {{- with .for }}{{ $_ := set $rule "for" . }}{{ end }}

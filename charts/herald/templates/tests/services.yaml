@@ -27,7 +27,7 @@ spec:
       imagePullPolicy: {{ . }}
       {{- end }}
       args: [/opt/herald/helm-test.mjs]
-      {{- /* A ResourceQuota can require them. */}}
+      {{- /* A ResourceQuota can require requests and limits, so the test's pod gets the controller's. */}}
       {{- with .Values.controller.resources }}
       resources: {{ toJson . }}
       {{- end }}
