@@ -85,7 +85,7 @@ test("probes as a client that may use the Service, of the address's family", () 
   ]);
 });
 
-/** Makes this node take an address at this second, and returns the warnings until its probes end. */
+/** Takes an address at the given second, and returns the warnings until its probes end. */
 function lead(address: string, second: number): string[] {
   wait.begin(address, WEB, second * 1000);
   const released = wait.timeout(second * 1000 + MAX_FORWARDING_WAIT_MS);

@@ -10,7 +10,7 @@ import {
 import { nonEmpty } from "../../lib/non-empty.ts";
 import type { SpeakerFlagValues } from "./flags.ts";
 
-/** The settings of the protocol between speakers, in which they detect failures and elect leaders. */
+/** The settings of the protocol in which speakers detect failures and elect leaders. */
 export interface MembershipSettings {
   /** Address of this speaker's UDP socket, as canonical text. The other speakers send to it. */
   readonly bindAddress: string;

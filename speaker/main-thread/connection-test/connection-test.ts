@@ -107,7 +107,7 @@ export type TestInput =
   | { readonly kind: "frame"; readonly bytes: Uint8Array }
   | { readonly kind: "timeout" };
 
-/** The times of the ARP or NDP requests, counted from the start. After a reply, no more are sent. */
+/** When to send ARP or NDP requests, counted from the start. After a reply, no more are sent. */
 const REQUESTS_AT_MS: readonly number[] = [0, 200, 500];
 /** A test lasts at least this long, so that a second host with the address has time to reply. */
 const LISTEN_MS = 400;

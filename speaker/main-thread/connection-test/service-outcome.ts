@@ -1,4 +1,4 @@
-/** Pure functions that choose the ports of a Service to test, and combine their results into one. */
+/** Pure functions that choose which ports of a Service to test, and combine their results. */
 import type { ConnectionCounts } from "../../../lib/status/connection-counts.ts";
 import type { TestOutcome, TestResult } from "./connection-test.ts";
 

@@ -202,7 +202,7 @@ export class NftRules {
     return counts.reduce((sum, count) => sum + count, 0);
   }
 
-  /** Takes over the former leaders and the VIPs of the previous speaker, and then starts to write. */
+  /** Takes over the former leaders and the VIPs of the previous speaker, and starts to write. */
   async #restore(): Promise<void> {
     this.#state = "restoring";
     const { maps, led } = await this.#inherited;

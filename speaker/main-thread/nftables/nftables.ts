@@ -27,7 +27,7 @@ export interface Nftables {
    * leader. Empty if the map can't be read.
    */
   readMap(family: IpFamily, name: keyof DrainingMaps): Promise<ReadonlyMap<string, string>>;
-  /** Reads from the kernel for which VIPs this node answers ping. Empty if the set can't be read. */
+  /** Reads the set of VIPs for which this node answers ping. Empty if the set can't be read. */
   readLedVips(family: IpFamily): Promise<readonly string[]>;
   /**
    * The number of packets that connection draining has forwarded since the table was created. 0 if

@@ -31,7 +31,7 @@ export interface RouteTimingOptions {
   readonly onChange: () => void;
 }
 
-/** Delays new BGP routes until kube-proxy has rules, and briefly keeps routes to terminating pods. */
+/** Delays new routes until kube-proxy has rules, and briefly keeps routes to terminating pods. */
 export class RouteTiming {
   readonly #options: RouteTimingOptions;
   /**

@@ -274,7 +274,7 @@ test.each([
   expect(lines.map(({ fields }) => fields?.["reason"])).toEqual(reasons);
 });
 
-test("a NotReady node without kube-proxy sends backup routes if a Ready one has a peer", async () => {
+test("a NotReady node without kube-proxy sends backup routes if another can forward", async () => {
   const labels = { rack: "a" };
   const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
   const reportedLater = async (): Promise<unknown[]> => {

@@ -67,7 +67,7 @@ export class PoolWarnings {
   #config: Config | undefined;
   /** This node's interfaces that can announce VIPs. */
   #interfaces: readonly NetworkInterface[] = [];
-  /** The IPv4 addresses on the loopback interface. Linux answers ARP for them on every interface. */
+  /** The IPv4 addresses on the loopback interface. Linux answers ARP for them on any interface. */
   #onLoopback: readonly string[] = [];
   #warnings: readonly PoolWarning[] = [];
   #recordedAt: number | undefined;

@@ -29,7 +29,7 @@ export interface SpeakerPodsOptions {
   readonly labels: string;
   /** The IP family in which the speakers talk to each other. */
   readonly family: IpFamily;
-  /** Receives all other speakers, sorted by node, after each change. The first list can be empty. */
+  /** Receives all other speakers, sorted by node, after each change. The list can be empty. */
   readonly onPeers: (peers: readonly ListedPeer[]) => void;
 }
 

@@ -60,7 +60,7 @@ export interface LedService {
   readonly isRestricted: boolean;
 }
 
-/** Writes this node's ServiceL2Statuses, and deletes other nodes' for the Services that it leads. */
+/** Writes this node's ServiceL2Statuses, and deletes other nodes' for the same Services. */
 export class LeaderStatuses {
   readonly #node: string;
   readonly #statuses: StatusObjects;
