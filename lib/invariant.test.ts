@@ -9,7 +9,7 @@ test("a violation throws until a program handles it, and is always counted", asy
 
   const handled: string[] = [];
   handleViolations((statement) => handled.push(statement));
-  invariant(true, "holds");
+  invariant(true, "is true");
   invariant(false, "broken");
   expect(handled).toEqual(["broken"]);
   expect(violationCount()).toBe(2);

@@ -10,6 +10,8 @@ let onViolation = (statement: string): void => {
 let violations = 0;
 
 /**
+ * Asserts a condition that only a bug in Herald can break.
+ *
  * @param statement what must be true, as a constant sentence
  * @throws Error if the condition is false, unless `handleViolations` was called on this thread
  */

@@ -1,8 +1,11 @@
-/** Builds the commands that Herald prints. People paste them, and others choose their values. */
+/**
+ * Builds the shell commands that Herald suggests in its messages. Administrators paste them, and
+ * their values, such as labels, can come from other users of the cluster. So each value is quoted.
+ */
 
 declare const isSafe: unique symbol;
 
-/** One line for a shell. Only `shell` makes one. */
+/** A command line whose values are safely quoted. Only the template tag `shell` creates one. */
 export type ShellCommand = string & { readonly [isSafe]: true };
 
 type Word = string | number;
@@ -10,8 +13,9 @@ type Word = string | number;
 /** A word that no shell changes. */
 const PLAIN = /^\w[\w=:,./-]*$/;
 /**
- * What quotes don't make harmless: a program takes a leading dash for an option, a terminal acts on
- * control characters, and shells disagree about quotes and backslashes. No valid name has any.
+ * Matches the characters that quotes don't make harmless: a program takes a leading dash for an
+ * option, a terminal acts on control characters, and shells disagree about quotes and backslashes.
+ * No valid name has any.
  */
 const UNSAFE = /^-|\\.?|'|[^ -~]/g;
 

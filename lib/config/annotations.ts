@@ -9,15 +9,24 @@ export const ANNOTATION_PREFIX = "metallb.io/";
 /** The deprecated prefix: Herald reads it if the current one is absent, and warns. */
 export const LEGACY_ANNOTATION_PREFIX = "metallb.universe.tf/";
 
-/** Take the address from this pool only. */
+/** Name of the annotation, without prefix, that restricts a Service to the IPs of one pool. */
 export const ADDRESS_POOL = "address-pool";
-/** One address, or one per family, separated by commas. */
+/**
+ * Name of the annotation, without prefix, that requests specific IPs. Its value is one address, or
+ * one per family, separated by commas.
+ */
 export const LOAD_BALANCER_IPS = "loadBalancerIPs";
-/** Sharing key: Services with equal keys may share an address. */
+/**
+ * Name of the annotation, without prefix, with the sharing key. Services with equal keys may share
+ * an IP.
+ */
 export const ALLOW_SHARED_IP = "allow-shared-ip";
-/** Layer 2: the preferred leader for the Service. It overrides an L2Advertisement's preferences. */
+/**
+ * The annotation that names the node that should lead a Service's VIP in layer 2 mode. It overrides
+ * an L2Advertisement's preferences.
+ */
 export const PREFERRED_NODE = `${ANNOTATION_PREFIX}preferred-node`;
-/** The controller writes the name of the address's pool here. */
+/** The annotation in which the controller records the pool that a Service's IP came from. */
 export const IP_ALLOCATED_FROM_POOL = `${ANNOTATION_PREFIX}ip-allocated-from-pool`;
 /**
  * Former versions of MetalLB wrote the pool's name here. Herald never changes it, because people
@@ -43,19 +52,19 @@ export const ANNOTATIONS_READ: readonly string[] = [
 /** The requests in a Service's annotations, as written; absent when the annotation is. */
 export interface ServiceAnnotations {
   readonly addressPool?: string;
-  /** Not split or parsed. */
+  /** The requested IPs, separated by commas. The text isn't validated here. */
   readonly loadBalancerIps?: string;
   readonly allowSharedIp?: string;
   /**
-   * Full keys of the requests with the former prefix. Each one leads to a deprecatedAnnotation
-   * event.
+   * Full keys of the annotations above that use the deprecated prefix. Each one leads to a
+   * deprecatedAnnotation event.
    */
   readonly legacyKeys: readonly string[];
 }
 
 /**
- * Reads the annotations. The current prefix wins when it is present: even its empty value hides a
- * value under the former one.
+ * Reads the pool, the IPs, and the sharing key that a Service requests. An annotation with the
+ * current prefix wins, even if its value is empty, over the same one with the deprecated prefix.
  */
 export function readServiceAnnotations(
   metadata: Pick<ObjectMeta, "annotations">,
@@ -74,7 +83,10 @@ export function readServiceAnnotations(
   };
 }
 
-/** The pool that the address of the Service was taken from. */
+/**
+ * The name of the pool that the Service's IP was allocated from, according to the annotation that
+ * Herald or MetalLB wrote. Undefined without that annotation.
+ */
 export function allocatedFromPoolOf({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {

@@ -14,18 +14,24 @@ interface ResourceInput {
   readonly spec: unknown;
 }
 
+/** The resources of one kind that `checkEach` validates, and the functions that know this kind. */
 export interface CheckOptions<T> {
   readonly kind: string;
   readonly objects: readonly CustomResource[];
   /** The versions that are in use, by name. */
   readonly previous?: ReadonlyMap<string, T> | undefined;
+  /** Parses one object on its own, and adds what is invalid to `errors`. */
   readonly read: (object: ResourceInput, errors: FieldErrors) => T | undefined;
   /**
    * Gives the value to use if neither the new nor the previous version is usable. `value` is
    * undefined if the object is invalid.
    */
   readonly fallback?: (name: string, value: T | undefined, others: readonly T[]) => T | undefined;
-  /** The part of an object that can conflict with others. By default, all of it. */
+  /**
+   * Selects the part of an object that can conflict with others, such as a pool's ranges. While
+   * that part stays the same, the object wins conflicts with new and changed objects. By default,
+   * it's the whole object.
+   */
   readonly conflictKey?: (value: T) => unknown;
   /** Checks an object for conflicts with those accepted before it. Returns its usable part. */
   readonly resolveConflicts?: (
@@ -35,12 +41,14 @@ export interface CheckOptions<T> {
   ) => T | undefined;
 }
 
+/** What `checkEach` returns: the objects to use, and the errors of all objects. */
 export interface CheckResult<T> {
-  /** By name, sorted. */
+  /** The version of each object that is to be used, by name, sorted. */
   readonly valid: ReadonlyMap<string, T>;
   readonly errors: readonly FieldError[];
 }
 
+/** A resource that was parsed on its own, but not yet checked for conflicts with others. */
 interface ParsedResource<T> {
   readonly name: string;
   readonly errors: FieldErrors;
@@ -56,8 +64,9 @@ interface ParsedResource<T> {
 export const VALID = "Valid";
 
 /**
- * Ranks an object by its condition Valid, which survives a restart: 0 if this version of the object
- * was accepted, 1 if an earlier version was, and otherwise 2.
+ * An object's precedence in a conflict, according to its condition Valid, which survives a restart:
+ * 0 if this version of the object was accepted, 1 if an earlier version was, and otherwise 2. The
+ * lower number wins.
  */
 function statusPrecedence({ metadata: { generation }, status }: CustomResource): number {
   const { conditions } = (status ?? {}) as { readonly conditions?: readonly Condition[] | null };

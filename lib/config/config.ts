@@ -10,12 +10,14 @@ export interface LabelSelector {
   readonly matchExpressions: readonly LabelRequirement[];
 }
 
+/** One entry of a label selector's `matchExpressions`. */
 export interface LabelRequirement {
   readonly key: string;
   readonly operator: "In" | "NotIn" | "Exists" | "DoesNotExist";
   readonly values: readonly string[];
 }
 
+/** The labels of a Kubernetes object. */
 export type Labels = Readonly<Record<string, string>>;
 
 /**
@@ -23,18 +25,28 @@ export type Labels = Readonly<Record<string, string>>;
  * one of the serviceSelectors.
  */
 export interface ServiceAllocation {
-  /** The lowest number comes first, and 0 comes last. */
+  /**
+   * The pool's priority among the pools that a Service can use. The lowest number comes first, but
+   * 0 means no priority, and comes last.
+   */
   readonly priority: number;
   readonly namespaces: readonly string[];
   readonly namespaceSelectors: readonly LabelSelector[];
   readonly serviceSelectors: readonly LabelSelector[];
 }
 
+/** A validated IPAddressPool. */
 export interface Pool {
   readonly name: string;
-  /** In the order of the spec. They overlap neither each other nor those of other pools. */
+  /**
+   * The pool's addresses, in the order of the spec. The ranges overlap neither each other nor those
+   * of other pools.
+   */
   readonly ranges: readonly IpRange[];
-  /** The ranges in the spec. Set only if they overlap another pool. */
+  /**
+   * The ranges as the spec declares them. Set only if they overlap another pool, so that `ranges`
+   * lacks the common addresses.
+   */
   readonly declared?: readonly IpRange[];
   /**
    * The spec is invalid, so its ranges are unknown. Services keep the addresses that they got from
@@ -53,23 +65,28 @@ export interface PreferredNodes {
   readonly preference: LabelSelector;
 }
 
+/** A validated L2Advertisement. */
 export interface L2Advertisement {
   readonly name: string;
   /** Names of the selected pools, sorted. They exist in the same Config. */
   readonly pools: readonly string[];
   /** The names in `ipAddressPools` that no pool has. Absent if there are none. */
   readonly unknownPools?: readonly string[];
-  /** ORed; empty means every node. */
+  /** A node may lead the VIPs if any of these selectors matches it, or if there are none. */
   readonly nodeSelectors: readonly LabelSelector[];
-  /** ORed; empty means every Service. */
+  /** A Service is announced if any of these selectors matches it, or if there are none. */
   readonly serviceSelectors: readonly LabelSelector[];
-  /** Exact names; empty means every interface. */
+  /**
+   * Names of the interfaces on which to announce, without wildcards. An empty list means every
+   * interface.
+   */
   readonly interfaces: readonly string[];
   readonly preferredNodes: readonly PreferredNodes[];
 }
 
+/** The pools and L2Advertisements that are in use. */
 export interface Config {
-  /** By name, sorted. */
+  /** The pools by their name, sorted. */
   readonly pools: ReadonlyMap<string, Pool>;
   readonly l2Advertisements: readonly L2Advertisement[];
 }
@@ -94,7 +111,7 @@ export interface FieldError {
 /** The valid part of the resources, and the errors in the rest. */
 export interface ParseResult<T> {
   readonly config: T;
-  /** Sorted by kind, name, and field. */
+  /** The errors, sorted by kind, name, and field. */
   readonly errors: readonly FieldError[];
 }
 

@@ -26,7 +26,7 @@ export class FieldErrors {
     this.#object = object;
   }
 
-  /** Adds an error for the field at `path`. Long messages are cut. */
+  /** Adds an error for the field at `path`. Long messages are truncated. */
   add(path: string, message: string, isConflict = false): void {
     const short = message.length > MAX_MESSAGE ? `${message.slice(0, MAX_MESSAGE)}...` : message;
     this.#errors.push({
@@ -53,7 +53,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 /** A field and its path. Its errors go to `errors`. */
 export interface Field {
   readonly value: unknown;
-  /** e.g. "spec.addresses[1]" */
+  /** Where the field is in its object, such as "spec.addresses[1]". */
   readonly path: string;
   readonly errors: FieldErrors;
 }
@@ -68,7 +68,10 @@ export function readSpec(resource: { readonly spec: unknown }, errors: FieldErro
   return (name) => fieldOf(spec, name, parent);
 }
 
-/** The field `name` of an object. Undefined if it's absent. Inherited properties don't count. */
+/**
+ * The field `name` of an object. Its value is undefined if the object lacks it, or only inherits
+ * it.
+ */
 export function fieldOf(
   object: JsonObject,
   name: string,
@@ -126,7 +129,7 @@ export function readList(field: Field, maxEntries = MAX_ENTRIES): Field[] {
   }));
 }
 
-/** A required string. Undefined after an error. */
+/** Reads a required string. For any other value, adds an error and returns undefined. */
 export function readString(field: Field): string | undefined {
   if (typeof field.value === "string") return field.value;
   field.errors.add(field.path, `must be a string, not ${typeName(field.value)}`);
@@ -146,7 +149,10 @@ export function readStrings(field: Field): string[] {
   return readList(field).flatMap((element) => readString(element) ?? []);
 }
 
-/** The strings of a list without duplicates. `what` names them in the message. */
+/**
+ * Reads a list of strings. A duplicate adds an error, in which `what` names the list, and is left
+ * out.
+ */
 export function readUniqueStrings(field: Field, what: string): string[] {
   const strings = new Set<string>();
   for (const element of readList(field)) {
@@ -160,7 +166,10 @@ export function readUniqueStrings(field: Field, what: string): string[] {
   return [...strings];
 }
 
-/** A boolean. `absent` if the field is absent, or if it has another type, which is an error. */
+/**
+ * Reads a boolean. Returns the default `absent` if the field is missing, or if it has another type,
+ * which adds an error.
+ */
 export function readBoolean(field: Field, absent: boolean): boolean {
   if (isAbsent(field.value)) return absent;
   if (typeof field.value === "boolean") return field.value;

@@ -35,8 +35,9 @@ export function readIpAddressPool(
 }
 
 /**
- * Removes the addresses that belong to earlier pools. `defined` contains their ranges, and this
- * function adds the pool's own.
+ * Returns the pool without the addresses that belong to pools that were accepted before it, and
+ * adds an error for each overlap. `defined` has the ranges of those pools, and this function adds
+ * the pool's own.
  */
 export function withoutOverlaps(pool: Pool, errors: FieldErrors, defined: RangeSet<string>): Pool {
   const ranges = pool.ranges.flatMap((range, index) => {

@@ -61,8 +61,8 @@ function requirementMatches(requirement: LabelRequirement, value: string | undef
 }
 
 /**
- * A list of selectors without duplicates. `what` names them in the message. Invalid ones are
- * errors, and are left out.
+ * Reads a list of label selectors. Invalid and duplicate ones add errors, and are left out. `what`
+ * names the list in those errors.
  */
 export function readSelectors(field: Field, what: string): LabelSelector[] {
   const selectors = new Map<string, LabelSelector>();
@@ -79,7 +79,7 @@ export function readSelectors(field: Field, what: string): LabelSelector[] {
   return [...selectors.values()];
 }
 
-/** One selector. Undefined after an error. */
+/** Reads one label selector. If it's invalid, adds errors and returns undefined. */
 export function readSelector(field: Field): LabelSelector | undefined {
   const object = readRequiredObject(field);
   if (object === undefined) return undefined;
@@ -189,8 +189,8 @@ function checkLabelValue(field: Field, value: string): void {
 }
 
 /**
- * Canonical text. It's equal for selectors that differ only in the order of labels, requirements,
- * or values.
+ * The selector as text, to find duplicates. The text is equal for selectors that differ only in the
+ * order of labels, requirements, or values.
  */
 function selectorText(selector: LabelSelector): string {
   const labels = Object.entries(selector.matchLabels).map(([key, value]) => `${key}=${value}`);

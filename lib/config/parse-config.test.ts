@@ -321,7 +321,7 @@ describe("the whole", () => {
     ]).toEqual(["a", "b"]);
   });
 
-  test("cuts a message that quotes megabytes", () => {
+  test("truncates a message that quotes megabytes", () => {
     expect(
       errorsOf([pool("p", { addresses: ["x".repeat(1_000_000)] })])[0]?.message.length,
     ).toBeLessThan(600);

@@ -1,4 +1,4 @@
-/** A set of address ranges that don't overlap. Each has a note that says where it was defined. */
+/** Finds overlaps between address ranges, such as those of different pools. */
 import type { IpRange } from "../net/ip-address.ts";
 
 interface Member<Note> {
@@ -6,13 +6,15 @@ interface Member<Note> {
   readonly note: Note;
 }
 
+/** A set of address ranges that don't overlap. Each has a note that says where it was defined. */
 export class RangeSet<Note> {
-  /** By family, sorted. */
+  /** The ranges of each IP family, sorted by address. */
   readonly #sorted: Record<IpRange["family"], Member<Note>[]> = { IPv4: [], IPv6: [] };
 
   /**
-   * Adds the parts of the range that are free, and returns them. `overlapped`: the note of the
-   * first range that overlaps the new one, if any does.
+   * Adds the parts of the range that aren't in the set yet, and returns them as `free`. If the set
+   * already had some of the addresses, `overlapped` is the note of the first range with such an
+   * address.
    */
   add(
     range: IpRange,

@@ -4,7 +4,9 @@ import type { Condition, Service } from "../kube/objects.ts";
 import { nonEmpty } from "../non-empty.ts";
 import { readServiceAnnotations } from "./annotations.ts";
 
+/** Type of the condition that says whether the Service has got an IP, and if not, why. */
 export const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
+/** Type of the condition that says whether a node announces the Service's IP, and if not, why. */
 export const ANNOUNCED = "metallb.io/Announced";
 
 /**

@@ -12,7 +12,10 @@ interface Setup {
   readonly client: FakeKubeClient;
   readonly clock: FakeClock;
   readonly freshness: ApiFreshness;
-  /** "milliseconds fresh" of each change. */
+  /**
+   * Each change of the freshness, as its time in milliseconds and the new value, such as "500
+   * true".
+   */
   readonly changes: string[];
   readonly names: string[];
   stop(): Promise<void>;

@@ -1,19 +1,29 @@
 /**
  * The backoff of everything that Herald repeats while a fault lasts: requests that fail, and
- * corrections that another program undoes. A pause depends on how long the fault has lasted, so a
- * short fault ends quickly, and one that never ends costs about 300 attempts on the first day, and
- * 100 on each later one.
+ * *corrections*, which rewrite an object that another program has changed. A pause depends on how
+ * long the fault has lasted. So Herald recovers quickly from a short fault, and one that never ends
+ * costs about 300 attempts on the first day, and 100 on each later one.
  */
 import { dropOldest } from "../drop-oldest.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { isUnanswered, KubeError } from "./client.ts";
 
-/** While somebody may be working on the fault, Herald notices the fix within a minute. */
+/**
+ * The backoff in the first 45 minutes of a fault: a pause is a quarter of the fault's duration, and
+ * at most 45 s. Somebody may be working on the fault, and Herald notices the fix within a minute.
+ */
 const EARLY = { share: 1 / 4, longestMs: 45_000 } as const;
+/**
+ * The backoff of an older fault, which nobody seems to fix: a pause is a minute for each hour that
+ * the fault has lasted, and at most 15 minutes.
+ */
 const LATE = { share: 1 / 60, longestMs: 900_000 } as const;
-/** A correction that stands for this long has ended the dispute (milliseconds). */
+/**
+ * If an object stays correct for this long, its next correction starts with the shortest pause
+ * again.
+ */
 const SETTLED_MS = 60_000;
-/** Most disputes that are remembered. */
+/** The maximum number of objects whose corrections are remembered. */
 const MAX_KEYS = 20_000;
 
 /** The pause before the next attempt, after a fault has lasted for `lastedMs` (milliseconds). */
@@ -28,19 +38,20 @@ export function backoffMs(options: {
 }
 
 /**
- * How long requests have failed in one way. Each HTTP status is a fault of its own, so the brief
- * 403 of a starting API server doesn't inherit the age of the outage before it. Faults that
- * alternate all grow old.
+ * Measures how long requests have been failing with the same HTTP status. Each status has its own
+ * start time, so the brief 403 of a starting API server doesn't count as having lasted for the
+ * whole outage before it. If two statuses alternate, neither resets the start time of the other.
  */
 export class FailureDuration {
-  /** By HTTP status: when it first came (monotonic milliseconds). */
+  /** When each HTTP status was first seen since the last success (monotonic milliseconds). */
   readonly #since = new Map<number | undefined, number>();
 
-  /** Call it after each failure. Returns how long this fault has lasted (milliseconds). */
+  /** Records a failure. Returns how long requests have failed with its status (milliseconds). */
   failed(error: unknown, now: number): number {
     const status = error instanceof KubeError ? error.code : undefined;
     const since = this.#since.get(status) ?? now;
-    // What an API server said before it went away says nothing about the one that comes back.
+    // The API server is unreachable. Forget its earlier errors, because they say nothing about the
+    // one that comes back.
     if (isUnanswered(error)) this.#since.clear();
     this.#since.set(status, since);
     return now - since;
@@ -62,7 +73,10 @@ export class RetryBackoff {
     this.#shortestMs = shortestMs;
   }
 
-  /** Returns the pause after this failure (milliseconds). It's short while nobody answers. */
+  /**
+   * Records a failure, and returns the pause before the next attempt (milliseconds). The pause
+   * doesn't grow while the API server is unreachable, because such attempts cost it nothing.
+   */
   failed(error: unknown): number {
     const shortestMs = this.#shortestMs;
     const lastedMs = this.#duration.failed(error, this.#clock.now());
@@ -74,6 +88,7 @@ export class RetryBackoff {
   }
 }
 
+/** The corrections of one object, each of which was undone within `SETTLED_MS`. */
 interface CorrectionSeries {
   readonly since: number;
   /** When the latest correction is due, or when it was made. */
@@ -81,19 +96,25 @@ interface CorrectionSeries {
   readonly isMade: boolean;
 }
 
-/** Spaces the corrections of objects that another program keeps changing back. */
+/**
+ * Delays the corrections of objects that another program keeps changing back, so that the two
+ * programs don't overwrite each other at full speed. The longer that goes on, the longer the delay.
+ */
 export class CorrectionBackoff {
   readonly #clock: Clock;
   readonly #shortestMs: number;
   readonly #seriesByKey = new Map<string, CorrectionSeries>();
 
-  /** @param shortestMs the wait before the first correction */
+  /** Creates a backoff whose delay before an object's first correction is `shortestMs`. */
   constructor(clock: Clock, shortestMs: number) {
     this.#clock = clock;
     this.#shortestMs = shortestMs;
   }
 
-  /** Call it when the object is wrong. Returns the time until its correction (milliseconds). */
+  /**
+   * Records that the object with this key is wrong, and returns how long to wait before correcting
+   * it (milliseconds). Further calls don't postpone a correction that is already due.
+   */
   waitMs(key: string): number {
     const now = this.#clock.now();
     const last = this.#seriesByKey.get(key);
@@ -106,7 +127,7 @@ export class CorrectionBackoff {
     return waitMs;
   }
 
-  /** Call it when you write the object. */
+  /** Records that the object was written, so that the next `waitMs` plans a new correction. */
   made(key: string): void {
     const series = this.#seriesByKey.get(key);
     if (series?.isMade !== false) return;

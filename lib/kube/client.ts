@@ -18,7 +18,7 @@ export class KubeError extends Error {
   /**
    * `reason` of the Status object, such as "Conflict". With code 0, it's one of these:
    *
-   * - "Unreachable": the connection was refused or cut.
+   * - "Unreachable": the connection was refused or lost.
    * - "Timeout": no response came in time.
    * - "Replaced": the client has moved to a new connection, where the watch can resume.
    * - "Silent": nothing arrived for so long that the watch may have missed anything.
@@ -46,42 +46,42 @@ function hasCode(error: unknown, code: number): boolean {
   return error instanceof KubeError && error.code === code;
 }
 
-/** No response arrived, so a write may or may not have taken effect. */
+/** Whether a request got no response. A write may then have taken effect, or not. */
 export function isUnanswered(error: unknown): boolean {
   return hasCode(error, 0);
 }
 
-/** The API server doesn't accept the credentials. */
+/** Whether the error is a 401: the API server doesn't accept the credentials. */
 export function isUnauthorized(error: unknown): boolean {
   return hasCode(error, 401);
 }
 
-/** RBAC or an admission policy denies the request. */
+/** Whether the error is a 403: RBAC or an admission policy denies the request. */
 export function isForbidden(error: unknown): boolean {
   return hasCode(error, 403);
 }
 
-/** The object, its namespace, or its kind doesn't exist. */
+/** Whether the error is a 404: the object, its namespace, or its kind doesn't exist. */
 export function isNotFound(error: unknown): boolean {
   return hasCode(error, 404);
 }
 
-/** The object has changed since it was read, or it exists already. */
+/** Whether the error is a 409: the object has changed since it was read, or exists already. */
 export function isConflict(error: unknown): boolean {
   return hasCode(error, 409);
 }
 
-/** The API server no longer has the requested resource version. */
+/** Whether the error is a 410: the API server no longer has the requested resource version. */
 export function isExpired(error: unknown): boolean {
   return hasCode(error, 410);
 }
 
-/** The API server is overloaded, and asks the client to slow down. */
+/** Whether the error is a 429: the API server is overloaded, and asks the client to slow down. */
 export function isThrottled(error: unknown): boolean {
   return hasCode(error, 429);
 }
 
-/** The API server couldn't complete the request in time. */
+/** Whether the error is a 504: the API server couldn't complete the request in time. */
 export function isGatewayTimeout(error: unknown): boolean {
   return hasCode(error, 504);
 }
@@ -96,12 +96,16 @@ export function isOutage(error: unknown): boolean {
  * within 2 seconds of the API server's return (milliseconds).
  */
 export const OUTAGE_RETRY_MS = 1_000;
-/** Server errors that last longer than this are no outage that is about to end (milliseconds). */
+/**
+ * How long 5xx errors count as an outage that will end soon, and are retried quickly
+ * (milliseconds). After that, retries back off.
+ */
 const LONG_OUTAGE_MS = 120_000;
 
 /**
- * Whether to retry within OUTAGE_RETRY_MS. Without a connection, a retry costs the API server
- * nothing. But a server error can be permanent, as with a webhook that is gone, or a full etcd.
+ * Whether to retry a request within `OUTAGE_RETRY_MS`, after it has failed with this error for
+ * `lastedMs`. If the API server is unreachable, a retry costs it nothing. But a 5xx error can be
+ * permanent, as with a webhook that is gone, or a full etcd, so quick retries end after a while.
  */
 export function deservesQuickRetry(error: unknown, lastedMs: number): boolean {
   return isUnanswered(error) || (isOutage(error) && lastedMs < LONG_OUTAGE_MS);
@@ -125,6 +129,7 @@ export function retryAfterMs(error: unknown): number {
   return Math.min((error.retryAfterSeconds ?? 0) * 1000, MAX_RETRY_AFTER_MS);
 }
 
+/** Which objects a list request returns, and how. */
 export interface ListOptions {
   /** Lists only this namespace. If absent, lists all namespaces. */
   readonly namespace?: string;
@@ -136,18 +141,21 @@ export interface ListOptions {
   readonly signal?: AbortSignal;
 }
 
+/** Which objects a watch reports, and the resource version after which it starts. */
 export interface WatchOptions extends ListOptions {
   readonly resourceVersion: string;
-  /** Ends the watch. */
+  /** Ends the watch when it's aborted. */
   readonly signal: AbortSignal;
   /** Called when the API server has accepted the watch. */
   readonly onOpen?: () => void;
 }
 
+/** One event of a watch. A bookmark has no object, and only advances the resource version. */
 export type WatchEvent<T> =
   | { readonly type: "ADDED" | "MODIFIED" | "DELETED"; readonly object: T }
   | { readonly type: "BOOKMARK"; readonly resourceVersion: string | undefined };
 
+/** How the API server should apply a patch. */
 export interface PatchOptions {
   readonly subresource?: "status";
   /**
@@ -167,7 +175,7 @@ export interface PatchOptions {
   readonly timeoutMs?: number;
 }
 
-/** Every call rejects with a KubeError. */
+/** A client of the Kubernetes API. A call that fails always rejects with a KubeError. */
 export interface KubeClient {
   get<T extends KubeObject>(
     type: ResourceType<T>,
@@ -178,15 +186,18 @@ export interface KubeClient {
     type: ResourceType<T>,
     options?: ListOptions,
   ): Promise<{ items: T[]; resourceVersion: string }>;
-  /** Ends when the server closes the watch. Throws KubeError 410 if the version is too old. */
+  /**
+   * Yields the changes of objects, until the server closes the watch or the signal is aborted.
+   * Throws KubeError 410 if the resource version is too old.
+   */
   watch<T extends KubeObject>(
     type: ResourceType<T>,
     options: WatchOptions,
   ): AsyncIterable<WatchEvent<T>>;
   create<T extends KubeObject>(type: ResourceType<T>, object: T): Promise<T>;
   /**
-   * With a `metadata.resourceVersion` in the patch, it rejects with code 409 when the object has
-   * another version.
+   * Changes an object, and returns its new version. With a `metadata.resourceVersion` in the patch,
+   * the call rejects with code 409 if the object has another version.
    */
   patch<T extends KubeObject>(
     type: ResourceType<T>,
@@ -201,8 +212,8 @@ export interface KubeClient {
    */
   probe(timeoutMs: number): Promise<void>;
   /**
-   * Call it when the API server's node may have died. Unless the connection answers at once, calls
-   * and watches move to a new one.
+   * Pings the API server now. Unless it answers at once, calls and watches move to a new
+   * connection. Call this when the API server's node may have died.
    */
   checkConnection(): void;
 }

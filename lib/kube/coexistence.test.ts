@@ -94,7 +94,8 @@ test("checks once a minute if MetalLB still runs after an hour", async () => {
   await clock.advance(3_600_000);
   const before = client.calls.length;
   await clock.advance(600_000);
-  // A check is one list for each set of labels.
+  // Ten checks in ten minutes, each with two lists: one for the labels of MetalLB's chart, and one
+  // for those of its manifests.
   expect(client.calls.length - before).toBe(2 * 10);
 
   client.remove(pods, { namespace, name: "controller-x" });

@@ -12,7 +12,10 @@ import { isMetalLb, metalLbSelectors } from "./metallb-pods.ts";
 import { type Pod, pods } from "./objects.ts";
 import { pollPauseMs } from "./poll-pause.ts";
 
-/** Time between two checks at first, and without a connection (milliseconds). */
+/**
+ * Time between two checks for MetalLB's controller (milliseconds). It grows during a long wait, but
+ * not while the API server is unreachable.
+ */
 const POLL_INTERVAL_MS = 1_000;
 
 /**
@@ -42,6 +45,7 @@ function isTerminated({ metadata, status }: Pod): boolean {
   );
 }
 
+/** What `waitForMetalLbToStop` needs to look for MetalLB's controller, and to report the wait. */
 export interface CoexistenceOptions {
   readonly client: Pick<KubeClient, "get" | "list">;
   readonly clock: Clock;

@@ -17,13 +17,14 @@ const MAX_SUMMARY = 4_096;
 const REWRITE_MS = 1_000;
 const KEY = "state";
 
+/** Which ConfigurationState a `ConfigurationStateWriter` writes, and the client that it uses. */
 export interface ConfigurationStateOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
   readonly namespace: string;
-  /** `controller`, or `speaker-NODE`. */
+  /** Name of the object: `controller`, or `speaker-NODE`. */
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   /**
@@ -73,7 +74,10 @@ export class ConfigurationStateWriter {
     });
   }
 
-  /** Starts to write. Call it once. */
+  /**
+   * Starts to watch the object, and to write it whenever it differs from what was reported. Call it
+   * only once.
+   */
   start(): void {
     this.#informer.start();
     // A restart writes nothing when the object is right already.
@@ -103,7 +107,8 @@ export class ConfigurationStateWriter {
       .map((error) => `configuration error: ${error}`)
       .join("\n")
       .slice(0, MAX_SUMMARY);
-    // Otherwise, each resync would cut a backoff short.
+    // Don't queue an unchanged result, or else each resync would end the backoff of a failing
+    // write.
     if (errorSummary === this.#summary?.errorSummary) return result;
     if (this.#summary?.result !== result) this.#sinceWallMs = this.#options.clock.wallMs();
     this.#summary = { result, errorSummary };
@@ -123,7 +128,11 @@ export class ConfigurationStateWriter {
     );
   }
 
-  /** @throws KubeError */
+  /**
+   * Applies the object, and then its status.
+   *
+   * @throws KubeError
+   */
   async #write(): Promise<void> {
     if (this.#summary === undefined) return;
     const { client, namespace, name, labels, fieldManager } = this.#options;
@@ -156,13 +165,14 @@ export class ConfigurationStateWriter {
       },
       { ...apply, subresource: "status" },
     );
-    // The object may be a new one.
+    // The apply may have created the object anew, without the settings.
     this.#hasWrittenSettings = false;
   }
 
   /**
-   * MetalLB's CRD lacks this field. It would reject an apply, but only drops the field from a merge
-   * patch, so the patch isn't repeated.
+   * Writes `status.settings` once, with a merge patch of its own. MetalLB's CRD lacks this field:
+   * the API server would reject an apply, but only drops the field from a merge patch. That's also
+   * why the patch isn't repeated while the field is missing.
    *
    * @throws KubeError
    */

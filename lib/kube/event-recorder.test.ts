@@ -141,7 +141,7 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events)).toHaveLength(MAX_QUEUED_EVENTS);
   });
 
-  test("events of cluster-scoped objects go to default; long messages are cut", async () => {
+  test("events of cluster-scoped objects go to default; long messages are truncated", async () => {
     const { client, recorder } = setUp();
     recorder.event(referenceTo(nodes, { metadata: { name: "n" } }), {
       ...assigned,

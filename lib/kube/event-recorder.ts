@@ -20,6 +20,7 @@ import {
 /** The object that an event is about. */
 export type ObjectReference = CoreEvent["involvedObject"] & { kind: string; name: string };
 
+/** The client of an `EventRecorder`, and the source that its events name. */
 export interface EventRecorderOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -31,19 +32,21 @@ export interface EventRecorderOptions {
   readonly host?: string;
 }
 
-/** Events that wait to be written; further ones are dropped. */
+/** The maximum number of events that wait to be written. Further ones are dropped. */
 export const MAX_QUEUED_EVENTS = 10_000;
 /** Size of the LRU cache that counts repeated events. */
 const MAX_REMEMBERED_EVENTS = 4_096;
 /** A repeat within this time raises the count of the first event (milliseconds). */
 export const REPEAT_WINDOW_MS = 600_000;
 /**
- * The rate limit for each object and reason, with the numbers of client-go's spam filter. Hosts on
- * the network and tenants can cause events, and must not be able to fill etcd with them.
+ * How many events with the same object and reason can be recorded in a burst. This and the refill
+ * time are the numbers of client-go's spam filter. Hosts on the network and tenants can cause
+ * events, and must not be able to fill etcd with them.
  */
 export const EVENT_BURST = 25;
+/** After a burst, one event with the same object and reason is recorded in this time. */
 export const EVENT_REFILL_MS = 300_000;
-/** Most rate limits that are remembered. */
+/** The maximum number of token buckets in memory. Each object and reason has its own. */
 const MAX_BUCKETS = 20_000;
 const MAX_MESSAGE_LENGTH = 1_024;
 /** Shortest time between two attempts while the API server fails (milliseconds). */
@@ -60,10 +63,16 @@ interface Entry {
   isCreated: boolean;
 }
 
-/** Counts repeats of an event and limits their rate, as client-go's recorder does. */
+/**
+ * Records Kubernetes events. It counts repeats of an event and limits their rate, as client-go's
+ * recorder does.
+ */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
-  /** By object, type, reason and message. The entry with the oldest repeat comes first. */
+  /**
+   * The recent events, by object, type, reason, and message. The one whose last repeat is oldest
+   * comes first.
+   */
   readonly #entries = new Map<string, Entry>();
   /** The events to write, as the API server should have them. */
   readonly #queue = new Map<Entry, CoreEvent>();
@@ -109,7 +118,7 @@ export class EventRecorder {
     await this.#writing;
   }
 
-  /** Returns false if the subject has had too many events. */
+  /** Takes a token from the bucket of an object and reason. Returns false if it's empty. */
   #spendToken(subject: string): boolean {
     const now = this.#options.clock.now();
     const fullAt = Math.max(now, this.#fullAt.get(subject) ?? now) + EVENT_REFILL_MS;
@@ -156,7 +165,7 @@ export class EventRecorder {
   }
 
   async #writeAll(): Promise<void> {
-    // Repeats within one turn of the event loop result in one write.
+    // Yield first, so that repeats that are recorded right after each other result in one write.
     await Promise.resolve();
     const { clock } = this.#options;
     const retries = new RetryBackoff(clock, RETRY_MS);
@@ -167,7 +176,7 @@ export class EventRecorder {
         retries.succeeded();
       } catch (error) {
         // A failed event goes to the end of the queue, so that an event that always fails doesn't
-        // hold up the others.
+        // block the others.
         if (!this.#queue.has(entry)) this.#queue.set(entry, event);
         await sleep(clock, retries.failed(error));
       }

@@ -7,8 +7,8 @@ import type { Logger } from "../runtime/log.ts";
 import { isConflict, isForbidden, isNotFound, KubeError } from "./client.ts";
 
 /**
- * How long a key must fail before it's reported (milliseconds). A conflict is routine, and so is a
- * worker that asks for a retry without an error.
+ * How long a key must fail before it's reported (milliseconds). Routine failures get more time: a
+ * 409 Conflict, and a worker that asks for a retry without an error.
  */
 const PERSISTS_MS = { error: 5_000, routine: 60_000 } as const;
 const REMINDER_MS = 3_600_000;
@@ -16,7 +16,7 @@ const REMINDER_MS = 3_600_000;
 /** The logs of this process that have failing keys. */
 const logsWithFailures = new Set<FailureLog>();
 
-/** By name of the queue: how many keys of this process keep failing. */
+/** How many keys keep failing in the work queues of this process, by the name of the queue. */
 export function failingKeys(): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { queue, size } of logsWithFailures)
@@ -24,6 +24,7 @@ export function failingKeys(): ReadonlyMap<string, number> {
   return counts;
 }
 
+/** Logs the failures of one work queue's keys, without repeating a warning for each retry. */
 export class FailureLog {
   readonly queue: string;
   readonly #clock: Clock;
@@ -45,7 +46,11 @@ export class FailureLog {
     return this.#keys.size;
   }
 
-  /** @param lastedMs for how long the key has failed in this way */
+  /**
+   * Records that the work on a key has failed, and warns if the failure persists.
+   *
+   * @param lastedMs for how long the key has failed in this way
+   */
   failed(key: string, error: unknown, lastedMs: number): void {
     const fields = { queue: this.queue, key, reason: error };
     this.#log.debug("workRetried", { msg: "An update failed; trying again", ...fields });
@@ -59,7 +64,7 @@ export class FailureLog {
       this.#logBug(error, fields);
       return;
     }
-    // The informers warn about an API server that can't be reached.
+    // An unreachable API server needs no warning here, because the informers already log one.
     if (!persists || error?.reason === "Unreachable") return;
     if (!this.#isDue(this.#warnedAt, error?.code)) return;
     this.#log.warn("updatesFailing", {
@@ -68,6 +73,7 @@ export class FailureLog {
     });
   }
 
+  /** Records that the work on a key has succeeded, and logs the recovery once no key fails. */
   succeeded(key: string): void {
     if (!this.#keys.delete(key) || this.#keys.size > 0) return;
     logsWithFailures.delete(this);

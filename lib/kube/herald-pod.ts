@@ -3,9 +3,12 @@
  * of them, such as ingress-nginx and MetalLB, use the same component labels.
  */
 
+/** The standard label with the name of a pod's application. It's "herald" by default. */
 export const NAME_LABEL = "app.kubernetes.io/name";
+/** The standard label that tells a controller's pod from a speaker's. */
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
+/** One of Herald's two programs in the cluster. */
 export type Component = "controller" | "speaker";
 
 /** The fields of a Pod that say what it is. */

@@ -43,7 +43,7 @@ function pushChange(values: boolean[], value: boolean): void {
 }
 
 describe("Informer", () => {
-  test("lists, then follows changes", async () => {
+  test("lists, then watches for changes", async () => {
     const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
@@ -68,7 +68,7 @@ describe("Informer", () => {
     await clock.advance(300_000);
     expect(informer.isSynced).toBe(false);
     const tries = client.calls.length;
-    // Between 0.5 and 1 s apart once the backoff is at its top.
+    // Once the backoff has reached its limit, the attempts are 0.5 to 1 s apart.
     expect(tries).toBeGreaterThan(300);
     expect(tries).toBeLessThan(600);
     client.outage(false);
@@ -94,7 +94,7 @@ describe("Informer", () => {
   });
 
   test.each([
-    ["resumes if a proxy cuts it", 0, "Unreachable", ["watch"]],
+    ["resumes if a proxy closes it", 0, "Unreachable", ["watch"]],
     ["resumes on a new connection", 0, "Replaced", ["watch"]],
     ["resumes if the API server is busy", 429, "TooManyRequests", ["watch"]],
     ["is followed by a list if it falls silent", 0, "Silent", ["list", "watch"]],
@@ -182,7 +182,7 @@ describe("Informer", () => {
     ],
     ["ends at once without an event", undefined],
     [
-      "is cut at once without an event",
+      "is closed at once without an event",
       new KubeError({ code: 0, reason: "Unreachable", message: "reset" }),
     ],
   ])("a watch that %s leads to a new list", async (_, error) => {
@@ -307,7 +307,7 @@ describe("Informer", () => {
     expect(seen).toEqual([true, false, true, false]);
   });
 
-  test("an idle watch that is cut repeatedly reopens at once, without a warning", async () => {
+  test("an idle watch that is closed repeatedly reopens at once, without a warning", async () => {
     const reported: string[] = [];
     const note =
       (level: string) =>

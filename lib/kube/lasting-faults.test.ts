@@ -122,7 +122,7 @@ test("a loop's pause grows with one fault, and is short again for the next", asy
   expect(retries.failed(REFUSED)).toBe(1_000);
 });
 
-test("keys that always fail don't hold up one whose fault ends", async () => {
+test("keys that always fail don't block one whose fault ends", async () => {
   const queue = new Failing(REFUSED, 20);
   await queue.clock.advance(DAY_MS);
   queue.add("new", REFUSED);

@@ -1,8 +1,8 @@
-/** Tells MetalLB's pods from Herald's. During a switch, both are in the same namespace. */
+/** Tells MetalLB's pods from Herald's. During a migration, both are in the same namespace. */
 import { componentOf } from "./herald-pod.ts";
 import type { Pod } from "./objects.ts";
 
-/** For example quay.io/metallb/speaker, or bitnami/metallb-speaker. */
+/** Matches MetalLB's images, such as quay.io/metallb/speaker or bitnami/metallb-speaker. */
 const METALLB_IMAGE = /metallb.(controller|speaker)/;
 
 /**

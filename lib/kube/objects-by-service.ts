@@ -1,15 +1,19 @@
+/** Finds the objects that belong to a Service, such as its EndpointSlices, without a search. */
+import { type Change } from "./informer.ts";
+import type { KubeObject } from "./objects.ts";
+
 /**
  * An index of the objects of one kind by their Service. The objects are those of the informer's
  * cache, not copies.
  */
-import { type Change } from "./informer.ts";
-import type { KubeObject } from "./objects.ts";
-
 export class ObjectsByService<T extends KubeObject> {
   readonly #serviceOf: (object: T) => string | undefined;
   readonly #objects = new Map<string, T[]>();
 
-  /** @param serviceOf "namespace/name" of the Service that an object belongs to */
+  /**
+   * Creates an empty index. `serviceOf` gives "namespace/name" of the Service that an object
+   * belongs to.
+   */
   constructor(serviceOf: (object: T) => string | undefined) {
     this.#serviceOf = serviceOf;
   }
@@ -19,6 +23,7 @@ export class ObjectsByService<T extends KubeObject> {
     return this.#objects.size;
   }
 
+  /** The objects of the Service with the key "namespace/name". */
   objectsOf(service: string): readonly T[] {
     return this.#objects.get(service) ?? [];
   }
@@ -39,7 +44,10 @@ export class ObjectsByService<T extends KubeObject> {
     else objects.push(object);
   }
 
-  /** The objects of one Service are in one namespace, so their names differ. */
+  /**
+   * Removes an object. Its name is enough to find it, because the objects of one Service are in one
+   * namespace.
+   */
   #drop(service: string, { metadata: { name } }: T): void {
     const others = this.objectsOf(service).filter(({ metadata }) => metadata.name !== name);
     if (others.length === 0) this.#objects.delete(service);

@@ -3,7 +3,7 @@ import { readTextFileIfPresent } from "../runtime/files.ts";
 
 /** Kubernetes mounts the namespace of a pod's service account here. */
 const NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
-/** As in MetalLB. */
+/** The namespace that applies if none is given. It's the same as MetalLB's. */
 export const DEFAULT_NAMESPACE = "metallb-system";
 
 /**

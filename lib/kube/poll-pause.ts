@@ -1,10 +1,11 @@
-/** A pause is this share of the wait so far, within its limits. */
+/** A pause is this share of the time that was already spent waiting: one second for each minute. */
 const SHARE_OF_WAIT = 1 / 60;
 const LONGEST_MS = 60_000;
 
 /**
- * The pause between two requests that wait for a step of the user (milliseconds). Such a step
- * usually comes within minutes, but it may never come, so the pause grows to a minute in an hour.
+ * The pause between two requests that check whether the user has done something, such as installing
+ * a CRD or stopping MetalLB (milliseconds). That usually happens within minutes, but it may never
+ * happen, so the pause grows to a minute within an hour.
  */
 export function pollPauseMs(options: {
   readonly waitedMs: number;

@@ -5,8 +5,8 @@
 import type { Clock, Timer } from "../runtime/clock.ts";
 
 /**
- * Time between two resyncs (milliseconds). No other timer has this length, so tests can hold
- * resyncs back, and show that no reconciler depends on them.
+ * Time between two resyncs (milliseconds). No other timer has this length, so tests can recognize
+ * and suppress resyncs, and show that no reconciler depends on them.
  */
 export const RESYNC_MS = 61_000;
 

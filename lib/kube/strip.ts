@@ -40,12 +40,12 @@ export interface SpeakerService extends CachedObject, Pick<Service, "status"> {
   spec: Pick<Spec<Service>, (typeof SPEAKER_FIELDS)[number] | "clusterIP" | "ports">;
 }
 
-/** It has only the conditions Ready and NetworkUnavailable. */
+/** A Node in an informer's cache. It has only the conditions Ready and NetworkUnavailable. */
 export interface CachedNode extends CachedObject, Pick<Node, "status"> {
   spec?: Pick<Spec<Node>, "unschedulable">;
 }
 
-/** It has only the condition Ready. */
+/** A Pod in an informer's cache. It has only the condition Ready. */
 export interface CachedPod extends CachedObject {
   spec?: Pick<Spec<Pod>, "nodeName" | "hostNetwork"> & {
     containers?: Pick<Container, (typeof CONTAINER_FIELDS)[number]>[];
@@ -53,9 +53,10 @@ export interface CachedPod extends CachedObject {
   status?: Pick<Status<Pod>, (typeof POD_STATUS_FIELDS)[number]> & Pick<Status<Node>, "conditions">;
 }
 
+/** An EndpointSlice in an informer's cache. */
 export interface CachedEndpointSlice extends Pick<EndpointSlice, "addressType"> {
   metadata: Pick<ObjectMeta, (typeof IDENTITY)[number] | "labels">;
-  /** `addresses` is always empty. */
+  /** The endpoints, each with an empty list of `addresses` to save memory. */
   endpoints?: Pick<Endpoint, "addresses" | "nodeName" | "conditions" | "targetRef">[] | null;
   ports?: { name?: string }[] | null;
 }
@@ -76,9 +77,12 @@ export function stripFor<T extends KubeObject>(type: ResourceType<T>): (object: 
     }) as KubeObject as T;
 }
 
-/** The API server accepts any text as loadBalancerIP, up to 1.5 MiB. */
+/** The longest `loadBalancerIP` that is cached. The API server accepts any text, up to 1.5 MiB. */
 const MAX_ADDRESS_LENGTH = 64;
-/** The API server also accepts any number of external IPs. */
+/**
+ * The maximum number of a Service's external IPs that are cached. The API server accepts any
+ * number.
+ */
 const MAX_EXTERNAL_IPS = 256;
 
 const bodies: Readonly<Record<string, (object: AnyObject) => object>> = {
@@ -98,7 +102,7 @@ const METADATA_FIELDS = [
   "labels",
 ] as const;
 
-/** What an informer needs of every object. */
+/** The metadata that identifies an object and its version. An informer always needs it. */
 export function identityOf(metadata: ObjectMeta): ObjectMeta {
   return defined(metadata, IDENTITY);
 }
@@ -129,7 +133,10 @@ const CONTAINER_FIELDS = ["name", "image", "args"] as const;
 
 const POD_STATUS_FIELDS = ["phase", "podIP", "podIPs", "hostIP", "hostIPs"] as const;
 
-/** Controllers and speakers follow only Herald's and MetalLB's pods, and must tell them apart. */
+/**
+ * The cached fields of a Pod. Images and arguments stay, because they tell Herald's pods from
+ * MetalLB's.
+ */
 function stripPod(object: KubeObject): object {
   const { spec, status } = object as Pod;
   const kept: Pick<Pod, "spec" | "status"> = {};
@@ -261,7 +268,10 @@ function portsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
     : { ports: ports.map((port) => defined(port, ["protocol", "port"])) };
 }
 
-/** Also keeps what the diagnosis needs to look for a named targetPort in the EndpointSlices. */
+/**
+ * The protocol and number of each port. A port whose `targetPort` is a name also keeps that and its
+ * own name, so that the diagnosis can look for it in the EndpointSlices.
+ */
 function namedPortsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
   const strip = (port: ServicePort): ServicePort =>
     typeof port.targetPort === "string"
@@ -274,6 +284,7 @@ function namedPortsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"
 function defined<T extends object>(from: T, keys: readonly (keyof T)[]): T {
   const kept: Partial<T> = {};
   for (const key of keys) if (from[key] !== undefined) kept[key] = from[key];
-  // The fields left out are optional or not declared by the type.
+  // The cast is safe, because the fields that were left out are optional, or not declared by the
+  // type.
   return kept as T;
 }

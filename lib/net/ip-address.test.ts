@@ -19,7 +19,10 @@ import {
 const ipv4 = fc
   .bigInt({ min: 0n, max: 0xffffffffn })
   .map((value): IpAddress => ({ family: "IPv4", value }));
-/** Mostly zero groups test the compression of zeros. Mapped addresses are written as IPv4. */
+/**
+ * Generates IPv6 addresses with many zero groups, to test their compression. IPv4-mapped addresses
+ * are left out, because they're printed as IPv4.
+ */
 const ipv6 = fc
   .array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 0xffff })), {
     minLength: 8,

@@ -3,6 +3,7 @@
  * canonical form, which is also the key of every map. RFC 4291 §2.2, RFC 5952 §4.
  */
 
+/** The version of the Internet Protocol, spelled as in a Service's `ipFamilies`. */
 export type IpFamily = "IPv4" | "IPv6";
 
 /** An IP address. `value` is an unsigned integer: 32 bits for IPv4, and 128 for IPv6. */
@@ -171,7 +172,7 @@ export function ipAddressToBytes(address: IpAddress): Uint8Array {
 }
 
 /**
- * The address held in 4 or 16 bytes of network byte order. 16 bytes are always IPv6, mapped or not.
+ * The address in 4 or 16 bytes of network byte order. 16 bytes are always IPv6, mapped or not.
  *
  * @throws AddressError for any other length.
  */

@@ -119,7 +119,7 @@ describe("AddressTable", () => {
   test.each([
     ["node1", 443],
     ["node2", 22],
-    // It serves neither, so all Services count.
+    // node3 serves neither Service, so the one with the fewest nodes decides.
     ["node3", 443],
   ])("lets %s wait for the rules of the most selective Service that it serves", (node, port) => {
     const on = (each: number, nodes: string[]): Announcement => ({

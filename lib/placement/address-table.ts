@@ -1,12 +1,13 @@
 /**
- * The table of VIPs that the leader election works on. Stores one Announcement per Service and the
- * rows that follow from them. A change of a Service changes only the rows of its group.
+ * The table of VIPs that the leader election works on. It stores one Announcement per Service, and
+ * computes one row per VIP from them. A change of a Service changes only the rows of its group.
  *
- * A group has all addresses that must move together: those of a Service, those of all Services that
- * share one of them, and so on. Its name is its first address (IPv4 before IPv6). All its rows have
- * the same candidates: the nodes that may announce any of its Services, each with its highest score
- * and the interfaces of all. A node that can't serve all of the Services has a worse tier. It's
- * still a backup, so that one Service doesn't go down with the pods of another.
+ * A *group* has all addresses that must move together: those of a Service, those of all Services
+ * that share one of them, and so on. Its name is its first address (IPv4 before IPv6). All its rows
+ * have the same candidates: the nodes that may announce any of its Services, each with its highest
+ * score and the interfaces of all. A node that can't serve all of the Services gets a
+ * `sharedIpPenalty`, unless no node does better. It's still a backup, so that one Service doesn't
+ * go down with the pods of another.
  */
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
@@ -34,33 +35,43 @@ export interface AddressRow {
   readonly candidates: readonly Candidate[];
   /** Typical client traffic, for a Service on the address that this node serves. */
   readonly sample?: ClientSample | undefined;
-  /** See `Announcement`. */
+  /** During a migration from MetalLB: the leader according to MetalLB's ServiceL2Status. */
   readonly metalLbNode?: string | undefined;
   /**
-   * See `Announcement`. The flag matters only until the first election, so a row doesn't count as
-   * changed when only this flag changes.
+   * Whether the controller would give the Services other IPs if another host turns out to use this
+   * one. That matters only until the first election, so a row doesn't count as changed when only
+   * this flag changes.
    */
   readonly isReplaceable?: boolean;
 }
 
-/** The changes of the rows since the last delta. */
+/** The rows that one call of `AddressTable.apply` has added, changed, or removed. */
 export interface TableDelta {
   readonly upsert: readonly AddressRow[];
-  /** Canonical texts of the addresses. */
+  /** The addresses of the removed rows, as canonical text. */
   readonly remove: readonly string[];
 }
 
-/** The announcement of a Service, or undefined if there is none. Key: "namespace/name". */
+/**
+ * A change of one Service: its key ("namespace/name"), and its new announcement, or undefined if
+ * it's no longer announced.
+ */
 export type TableChange = readonly [key: string, announcement: Announcement | undefined];
 
-/** Computes the rows. `apply` changes everything or nothing. */
+/**
+ * The VIPs that a speaker knows, each with the nodes that may lead it. The rows are updated
+ * incrementally as Services change.
+ */
 export class AddressTable {
   readonly #services = new Map<string, Announcement>();
   readonly #servicesByAddress = new Map<string, Set<string>>();
   readonly #rows = new Map<string, AddressRow>();
   readonly #node: string | undefined;
 
-  /** @param node the name of this node. Only `AddressRow.sample` depends on it. */
+  /**
+   * Creates an empty table for the node with this name. Only `AddressRow.sample` depends on the
+   * node.
+   */
   constructor(node?: string) {
     this.#node = node;
   }
@@ -180,8 +191,9 @@ export class AddressTable {
   }
 
   /**
-   * A VIP moves to follow the Service that the fewest nodes serve. So kube-proxy's rules for that
-   * Service are the ones that a new leader has to wait for.
+   * The sample traffic for an address. Of the Services that this node serves, it's from the one
+   * with the fewest candidates: that Service decides where the VIP moves, so a new leader has to
+   * wait for kube-proxy's rules for it.
    */
   #sampleOf(address: string): ClientSample | undefined {
     const all = this.servicesOf(address)

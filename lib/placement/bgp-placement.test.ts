@@ -41,7 +41,7 @@ function served(
   };
 }
 
-/** By prefix. */
+/** The routes that a node announces, by their prefix. */
 function routesOf(
   from: NodeInfo & { readonly cannotForward?: boolean },
   services: readonly ServiceWithEndpoints[],
@@ -181,7 +181,7 @@ describe("on a shared IP", () => {
     },
   );
 
-  test("routers prefer the better tier, and within it a node that can forward", () => {
+  test("routers prefer the lower shared IP penalty, and then a node that can forward", () => {
     const services = [served("1", "abc"), served("2", "ab"), served("3", "ac")];
     const paths = ["a", "b", "c"].flatMap((name) =>
       [false, true].map(

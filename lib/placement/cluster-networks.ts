@@ -7,13 +7,17 @@ import { readIpAddressPool } from "../config/ip-address-pool.ts";
 import type { CustomResource, Node } from "../kube/objects.ts";
 import { AddressError, parseCidr, rangesOverlap } from "../net/ip-address.ts";
 
+/** The objects that name the cluster's own networks: Nodes for the pod CIDRs, and ServiceCIDRs. */
 export interface ClusterNetworks {
   readonly nodes: readonly Node[];
   /** ServiceCIDRs, which Kubernetes has since 1.33. */
   readonly serviceCidrs: readonly CustomResource[];
 }
 
-/** Which network the pool overlaps, and what to do. Undefined without overlap. */
+/**
+ * A warning that says which pod or Service CIDR the pool overlaps, and what to do. Undefined if it
+ * overlaps none.
+ */
 export function clusterNetworkOf(
   { metadata: { name }, spec }: CustomResource,
   { nodes, serviceCidrs }: ClusterNetworks,

@@ -18,10 +18,12 @@ const here: EligibilityOptions = {
   loadBalancerClass: undefined,
 };
 
+/** A label selector for one label. */
 export function label(key: string, value: string): LabelSelector {
   return { matchLabels: { [key]: value }, matchExpressions: [] };
 }
 
+/** An L2Advertisement for the pool "pool", on all nodes and interfaces. */
 export function advertisement(overrides: Partial<L2Advertisement> = {}): L2Advertisement {
   return {
     name: "l2",
@@ -34,6 +36,7 @@ export function advertisement(overrides: Partial<L2Advertisement> = {}): L2Adver
   };
 }
 
+/** A configuration with these advertisements, and the two pools "pool" and "other". */
 export function config(...l2Advertisements: L2Advertisement[]): Config {
   const pool = (name: string, ...ranges: string[]): Pool => ({
     name,
@@ -48,6 +51,7 @@ export function config(...l2Advertisements: L2Advertisement[]): Config {
   return { pools: new Map(pools.map((each) => [each.name, each])), l2Advertisements };
 }
 
+/** A Service of type LoadBalancer with an IP from the pool "pool". */
 export function service(overrides: Partial<ServiceInfo> = {}): ServiceInfo {
   return {
     key: "default/svc1",
@@ -62,13 +66,19 @@ export function service(overrides: Partial<ServiceInfo> = {}): ServiceInfo {
   };
 }
 
+/** A Node without labels whose network is available. */
 export function node(name: string, overrides: Partial<NodeInfo> = {}): NodeInfo {
   return { name, labels: {}, networkUnavailable: false, ...overrides };
 }
 
 const threeNodes = [node("node1"), node("node2"), node("node3")];
+/** One ready endpoint on node2. */
 export const ready: EndpointInfo[] = [{ nodeName: "node2", ready: true }];
 
+/**
+ * Calls `eligibilityOf`, with defaults for the missing parts that let all of three nodes announce
+ * the Service.
+ */
 export function evaluate(parts: {
   service?: ServiceInfo;
   endpoints?: EndpointInfo[];

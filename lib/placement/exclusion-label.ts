@@ -8,16 +8,22 @@
  */
 import type { Labels } from "../config/config.ts";
 
+/** The standard label that keeps load balancer traffic away from a node. */
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+/** The standard label that marks a control plane node. */
 export const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
-/** The spellings of Go's `strconv.ParseBool`. */
+/** The spellings of false that Go's `strconv.ParseBool` accepts, and so Kubernetes too. */
 const FALSE = /^(false|False|FALSE|f|F|0)$/;
 
+/** The cases in which a node is used although it has the exclusion label. */
 export interface ExclusionOptions {
   /** Include nodes with the label, whatever its value. */
   readonly ignoreExcludeLb: boolean;
-  /** For BGP: include nodes whose label is empty. See `isControlPlaneOnly`. */
+  /**
+   * Whether the cluster has only control plane nodes, all with the label. BGP then includes the
+   * nodes whose label is empty.
+   */
   readonly isControlPlaneOnly?: boolean;
 }
 

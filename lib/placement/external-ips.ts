@@ -9,11 +9,11 @@ import { nonEmpty } from "../non-empty.ts";
 
 /** A Service that has an IP without Herald. */
 export interface ExternalIpUser {
-  /** "namespace/name". */
+  /** The Service's key, "namespace/name". */
   readonly service: string;
   /** Where it has the IP, for messages. */
   readonly where: "in spec.externalIPs" | "from another load balancer";
-  /** See `portsOf`. */
+  /** The Service's ports, such as "80/TCP". */
   readonly ports: readonly string[];
 }
 
@@ -34,12 +34,12 @@ export function otherClassIpsOf(
   );
 }
 
-/** For example "80/TCP". */
+/** The ports of a Service as text, such as "80/TCP". */
 export function portsOf({ spec }: Service): string[] {
   return (spec.ports ?? []).map(({ port, protocol = "TCP" }) => `${port}/${protocol}`);
 }
 
-/** By the IP's canonical text. */
+/** The Services that have an IP without Herald, by the canonical text of that IP. */
 export function externalIpUsers(
   services: readonly Service[],
   lbClass: string | undefined,

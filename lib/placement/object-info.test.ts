@@ -116,7 +116,7 @@ test("a slice gives its endpoints only to the Service that its label names", () 
       { addresses: [], nodeName: "a", conditions, targetRef: { name: "my-api-5d9c-x7k2p" } },
       { addresses: [], conditions: starting },
       { addresses: [], conditions: { serving: true } },
-      // A tenant can write such a reference.
+      // A user who may write EndpointSlices can leave out the pod's name.
       { addresses: [], targetRef: {} },
     ],
   };

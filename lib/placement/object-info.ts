@@ -42,7 +42,7 @@ function sampleOf({
   ports = [],
   loadBalancerSourceRanges = [],
 }: Service["spec"]): ClientSample | undefined {
-  // Kubernetes allows spaces around a range.
+  // Each range's first address stands in for a client. Kubernetes allows spaces around a range, and
   // 0.0.0.0/0 and ::/0 begin with an address that no client can have.
   const clients = loadBalancerSourceRanges
     .map((range) => range.trim().split("/", 1).join())

@@ -5,7 +5,10 @@ import { comparePriorities, type Priority } from "./order.ts";
 
 const PLAIN = { interfaceScore: 1, score: 0, isReady: true, isLeader: false };
 
-/** The first of two nodes, of which "a" ranks first. */
+/**
+ * The name of the node with the higher priority, of "a" and "b" with these properties. By the hash
+ * alone, "a" would win.
+ */
 function first(a: Partial<Priority>, b: Partial<Priority>, isSticky = true): string | undefined {
   const options = { isSticky, rankOf: (node: string) => node.charCodeAt(0) };
   const standings = [
@@ -23,9 +26,17 @@ test.each<[string, Partial<Priority>, Partial<Priority>]>([
     {},
     { interfaceScore: 2, isLastResort: true },
   ],
-  ["a better interface beats a better tier", {}, { interfaceScore: 2, sharedIpPenalty: 1 }],
-  ["the best tier beats the next one", { sharedIpPenalty: 1 }, {}],
-  ["a better tier beats readiness", { sharedIpPenalty: 2 }, { sharedIpPenalty: 1, isReady: false }],
+  [
+    "a better interface beats a lower shared IP penalty",
+    {},
+    { interfaceScore: 2, sharedIpPenalty: 1 },
+  ],
+  ["no shared IP penalty beats a low one", { sharedIpPenalty: 1 }, {}],
+  [
+    "a lower shared IP penalty beats readiness",
+    { sharedIpPenalty: 2 },
+    { sharedIpPenalty: 1, isReady: false },
+  ],
   ["a better interface beats readiness", {}, { interfaceScore: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],
   ["a cordoned worker beats a last resort", { isLastResort: true, score: 1 }, { isCordoned: true }],

@@ -11,8 +11,8 @@ function candidates(
 }
 
 describe("rank", () => {
-  // Computed by a Go program: sort.Slice with bytes.Compare of sha256.Sum256([]byte(node + "#" +
-  // ip.String())).
+  // The expected orders were computed in Go as MetalLB does it: sort.Slice with bytes.Compare of
+  // sha256.Sum256([]byte(node + "#" + ip.String())).
   test.each([
     ["172.20.255.200", [n2, n1, n3, a, b]],
     ["172.20.255.201", [n3, a, n1, n2, b]],
@@ -40,7 +40,7 @@ describe("rank", () => {
     ["one node", candidates([n1, 0]), [n1]],
     ["a higher score before any hash", candidates([n1, 0], [n2, 0], [n3, 5]), [n3, n2, n1]],
     [
-      "tiers, each in the order of the hash",
+      "by score, and equal scores in the order of the hash",
       candidates([n1, 1], [n2, 0], [n3, 1], [a, 0]),
       [n1, n3, n2, a],
     ],

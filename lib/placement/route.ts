@@ -7,23 +7,23 @@ import { formatIpAddress, type IpFamily } from "../net/ip-address.ts";
 export interface Prefix {
   readonly family: IpFamily;
   readonly value: bigint;
-  /** In bits. */
+  /** The prefix length in bits. */
   readonly length: number;
 }
 
 /** A prefix that is reachable through this node. */
 export interface Route extends Prefix {
-  /** Sent to internal peers only. 0 means the usual value. */
+  /** The LOCAL_PREF attribute, which only iBGP peers get. 0 means the default. */
   readonly localPref: number;
-  /** How many extra times our own number is in the AS_PATH. */
+  /** How many extra times the local ASN is in the AS_PATH. */
   readonly asPathPrepend: number;
-  /** Sorted, without duplicates. */
+  /** The route's communities, sorted, without duplicates. */
   readonly communities: readonly BgpCommunity[];
   /** Number of pods behind this route, if routers should spread the traffic accordingly. */
   readonly pods?: number | undefined;
 }
 
-/** Routes by prefix, see `formatPrefix`. */
+/** Routes by the text of their prefix, such as "10.0.0.0/24". */
 export type Routes = ReadonlyMap<string, Route>;
 
 /** The prefix as text, for example "10.0.0.0/24". */

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { sharedIpPenaltiesOf } from "./shared-ip-penalty.ts";
 
 const NODES = ["a", "b", "c", "d"];
-/** The nodes of each Service, oldest Service first. */
+/** Generates the Services on one IP, oldest first, each as the list of the nodes that serve it. */
 const services = fc.array(fc.subarray(NODES, { minLength: 1 }), { minLength: 1, maxLength: 80 });
 
 function bestOf(nodesOfServices: readonly (readonly string[])[]): string[] {
@@ -15,7 +15,7 @@ function bestOf(nodesOfServices: readonly (readonly string[])[]): string[] {
   return NODES.filter((node) => penalties.get(node) === 0);
 }
 
-test("ranks nodes by the oldest Service that tells them apart", () => {
+test("orders nodes by the oldest Service that tells them apart", () => {
   const penalties = sharedIpPenaltiesOf(NODES, [
     { creationOrderKey: "2", nodes: new Set(["b", "c"]) },
     { creationOrderKey: "1", nodes: new Set(["a", "b"]) },
@@ -32,7 +32,7 @@ test("a node that serves all Services wins, in whatever order they were created"
   );
 });
 
-test("a newcomer only chooses among the nodes that were best before", () => {
+test("a new Service only chooses among the nodes that were best before", () => {
   fc.assert(
     fc.property(services, fc.subarray(NODES), (older, newcomer) => {
       expect(bestOf(older)).toEqual(expect.arrayContaining(bestOf([...older, newcomer])));

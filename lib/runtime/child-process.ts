@@ -46,13 +46,17 @@ export function runNodeProgram(options: {
   });
 }
 
+/** The program that `runProgram` runs, and its limits. */
 export interface ProgramOptions {
   readonly command: string;
   readonly args: readonly string[];
-  /** For its standard input. */
+  /** The text to write to the program's standard input. */
   readonly input?: string;
   readonly timeoutMs: number;
-  /** The rest of a longer output is ignored. 1 MiB by default. */
+  /**
+   * The maximum number of bytes to read from standard output. The rest is ignored. 1 MiB by
+   * default.
+   */
   readonly maxOutput?: number;
 }
 

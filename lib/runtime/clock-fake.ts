@@ -8,8 +8,8 @@ interface Pending {
 }
 
 /**
- * Turns of the event loop for promises between two timers. This is enough for the chains of awaits
- * in this repository.
+ * How many iterations of the event loop `settle` waits for, so that promises can resolve between
+ * two timers. This is enough for the chains of awaits in this repository.
  */
 const SETTLE_ITERATIONS = 5;
 

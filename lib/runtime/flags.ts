@@ -12,17 +12,21 @@ interface FlagBase {
   readonly env?: string;
   /** Accepted only so that MetalLB's manifests work, and reported in `ignored`. */
   readonly notInEffect?: boolean;
-  /** For a string without a default: the value must not be absent, empty, or only white space. */
+  /**
+   * Whether the value must not be absent, empty, or only white space. It's for string flags without
+   * a default.
+   */
   readonly required?: boolean;
 }
 
+/** A flag whose value is any text. */
 export interface StringFlag extends FlagBase {
   readonly kind: "string";
   /** Without a default, the value is undefined if the flag is absent or empty. */
   readonly default?: string;
 }
 
-/** Decimal integer. `min` and `max` are inclusive. */
+/** A flag whose value is a decimal integer. `min` and `max` are inclusive. */
 export interface IntFlag extends FlagBase {
   readonly kind: "int";
   readonly default: number;
@@ -30,18 +34,22 @@ export interface IntFlag extends FlagBase {
   readonly max?: number;
 }
 
+/** A flag that is true or false. Without a value, as in `--quiet`, it's true. */
 export interface BoolFlag extends FlagBase {
   readonly kind: "bool";
   readonly default: boolean;
 }
 
+/** A flag whose value is one of `choices`. */
 export interface EnumFlag<Choice extends string = string> extends FlagBase {
   readonly kind: "enum";
   readonly default: Choice;
   readonly choices: readonly Choice[];
 }
 
+/** The definition of one command-line flag. */
 export type Flag = StringFlag | IntFlag | BoolFlag | EnumFlag;
+/** All flags of a program, by their names without dashes. */
 export type FlagTable = Readonly<Record<string, Flag>>;
 
 type StringValue<F> = F extends { default: string } | { required: true }
@@ -60,6 +68,10 @@ export type FlagValue<F extends Flag> = F extends { kind: "enum"; choices: reado
 /** The values of a table, by the names of the flags. */
 export type FlagValues<T extends FlagTable> = { readonly [Name in keyof T]: FlagValue<T[Name]> };
 
+/**
+ * What a command line asks for: to run with these values, or to print the help, the version, or an
+ * error.
+ */
 export type ParsedFlags<T extends FlagTable> =
   | {
       readonly kind: "run";
@@ -71,7 +83,10 @@ export type ParsedFlags<T extends FlagTable> =
   | { readonly kind: "version" }
   | { readonly kind: "error"; readonly message: string };
 
-/** Keeps the exact type of a table, so that its values have types. */
+/**
+ * Returns the table unchanged. It only keeps the table's exact type, so that each flag's value has
+ * a type.
+ */
 export function defineFlags<const T extends FlagTable>(table: T): T {
   return table;
 }

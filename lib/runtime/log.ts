@@ -7,6 +7,7 @@ import { pino } from "pino";
 
 /** The levels of `--log-level`, from everything to nothing. */
 export const logLevels = ["all", "debug", "info", "warn", "error", "none"] as const;
+/** A value of the flag `--log-level`. */
 export type LogLevel = (typeof logLevels)[number];
 
 /**
@@ -15,6 +16,10 @@ export type LogLevel = (typeof logLevels)[number];
  */
 export type LogFields = Readonly<Record<string, unknown>>;
 
+/**
+ * Writes log lines. `event` is a constant name for programs, and the field `msg` is a sentence for
+ * people.
+ */
 export interface Logger {
   debug(event: string, fields?: LogFields): void;
   info(event: string, fields?: LogFields): void;

@@ -5,7 +5,7 @@
 
 import { randomFillSync } from "node:crypto";
 
-/** `next` returns a float in [0, 1). The same shape as the machines' `Random`. */
+/** A generator of random numbers. `next` returns a float from 0 to below 1. */
 export interface Random {
   next(): number;
 }

@@ -1,4 +1,7 @@
-/** Spreads steps over the turns of the event loop, so that timers and sockets needn't wait. */
+/**
+ * Runs queued functions, but only a few in each iteration of the event loop, so that timers and
+ * sockets needn't wait for all of them.
+ */
 export class StepQueue {
   readonly #stepsPerIteration: number;
   readonly #waiting: (() => void)[] = [];

@@ -1,11 +1,14 @@
 import { type Clock, sleep } from "./clock.ts";
 
-/** How long Services may be processed before the rest of the program gets a turn (milliseconds). */
+/**
+ * How long the work may run before the event loop gets to run again (milliseconds). A longer slice
+ * delays timers and responses, and a shorter one slows the work down with more pauses.
+ */
 const TIME_SLICE_MS = 20;
 
 /**
- * Divides the work on thousands of Services into turns. Between them, the event loop runs, for
- * example to renew the Lease.
+ * Divides the work on thousands of Services into time slices. Between them, the event loop runs,
+ * for example to renew the Lease.
  */
 export class TimeSlicer {
   readonly #clock: Clock;
@@ -17,12 +20,15 @@ export class TimeSlicer {
     this.#clock = clock;
   }
 
-  /** Set while the rest of the program has its turn. Wait until it's undefined before you `run`. */
+  /**
+   * A promise for the end of the pause between two time slices, or undefined outside a pause. Wait
+   * until it's undefined before you call `run`.
+   */
   get pause(): Promise<void> | undefined {
     return this.#pause;
   }
 
-  /** Runs `work`, and starts a pause if the turn is over. */
+  /** Runs `work`, and starts a pause if that has used up the time slice. */
   run<T>(work: () => T): T {
     const start = this.#clock.now();
     const result = work();

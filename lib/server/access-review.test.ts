@@ -88,7 +88,7 @@ test("an allowed token is reviewed once a minute, others each time", async () =>
   await clock.advance(1);
   expect(await kindOf("good")).toBe("forbidden");
   client.outage(true);
-  expect(await kindOf("good"), "a token that lost its right isn't held during an outage").toBe(
+  expect(await kindOf("good"), "a token that lost its right isn't allowed during an outage").toBe(
     "unavailable",
   );
 });

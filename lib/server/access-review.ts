@@ -10,6 +10,7 @@ import { isForbidden, type KubeClient } from "../kube/client.ts";
 import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 import { type Clock, sleep } from "../runtime/clock.ts";
 
+/** Whether a request is allowed, and if not, the message for the client. */
 export type Access =
   | { readonly kind: "allowed" }
   /** 401: the API server doesn't know the user. */
@@ -26,20 +27,28 @@ const OUTAGE_GRACE_MS = 600_000;
 /** Size of the cache of allowed tokens. The oldest is evicted first. */
 const MAX_CACHED_TOKENS = 256;
 /**
- * Maximum number of concurrent reviews of new tokens. A speaker has 6 requests in flight, and most
- * must stay free for its work.
+ * Maximum number of concurrent reviews of new tokens. A speaker's API client sends at most 6
+ * requests at once, and most of those must stay free for its real work.
  */
 const MAX_REVIEWS_IN_FLIGHT = 2;
-/** Shorter than the usual scrape timeout of 10 s. */
+/**
+ * Timeout of a review. It's shorter than the usual scrape timeout of 10 s, so that Prometheus still
+ * gets a response.
+ */
 const REVIEW_TIMEOUT_MS = 5_000;
 
+/** The path that an `AccessReview` protects, and the client that it asks. */
 export interface AccessReviewOptions {
   readonly client: Pick<KubeClient, "create">;
   readonly clock: Clock;
-  /** e.g. "/metrics". */
+  /** The nonResourceURL for which a user needs permission, such as "/metrics". */
   readonly path: string;
 }
 
+/**
+ * Decides whether a bearer token may read one path. It asks the API server, and caches the tokens
+ * that are allowed.
+ */
 export class AccessReview {
   readonly #options: AccessReviewOptions;
   /** When each token was last allowed, by its hash. */

@@ -1,6 +1,6 @@
 /**
- * Creates X.509 certificates. The library that does it would keep 15 MB of memory in each program,
- * so a child process loads it, for 0.15 s.
+ * Creates X.509 certificates in a short-lived child process, which runs for about 0.15 s. The
+ * library that does the work would otherwise keep 15 MB of memory in each program.
  */
 import { runNodeProgram } from "../runtime/child-process.ts";
 
@@ -11,13 +11,16 @@ export interface IssuedCertificate {
   readonly privateKeyPem: string;
 }
 
-/** A self-signed server certificate. Clients must trust it explicitly. */
+/**
+ * What `issueCertificate` should create: a self-signed server certificate, which clients must trust
+ * explicitly.
+ */
 export interface CertificateRequest {
   /** DNS names and IP addresses as text. */
   readonly names: readonly [string, ...string[]];
   /** Now, in milliseconds since 1970. */
   readonly wallMs: number;
-  /** How long it's valid. */
+  /** For how many days the certificate is valid. */
   readonly days: number;
   /** ECDSA on P-256 (the default), or RSA of 2,048 bits. */
   readonly key?: "ecdsa" | "rsa";

@@ -80,7 +80,7 @@ test.each([GET, GET.replace("\r\n", "\r\nexpect: more\r\n"), "GET / HTTP/1.1\r\n
   },
 );
 
-test("parses only a few slices of all connections in each turn", async () => {
+test("parses only a few chunks of all connections in each iteration", async () => {
   const [CLIENTS, BYTES] = [3 * CHUNKS_PER_ITERATION, 20 * CHUNK_BYTES];
   const { open, requests } = await start(never);
   const sockets: Socket[] = [];

@@ -1,10 +1,12 @@
 /**
- * What a client can cost. Anybody can connect to Herald's ports, and most of them share a thread
- * with the program's real work. So all of them get their connections, and their HTTP, from here:
+ * Limits the time and memory that a client of Herald's HTTP servers can use up. Anybody can connect
+ * to these ports, and most of them share a thread with the program's real work. So all servers get
+ * their connections, and their HTTP, from here:
  *
  * - A port limits its connections, its requests, and each client's new connections (`PortLimits`).
- * - In one turn of the event loop, a port parses at most CHUNKS_PER_ITERATION slices of its input.
- * - A connection carries one request at a time, and MAX_REQUESTS in all.
+ * - In one iteration of the event loop, a port parses at most `CHUNKS_PER_ITERATION` chunks of its
+ *   input.
+ * - A connection carries one request at a time, and `MAX_REQUESTS` in all.
  * - Whenever the server waits for a client, there is a deadline.
  * - When a connection closes, all its responses count as done, whether or not they were sent.
  */
@@ -32,11 +34,19 @@ export interface PortLimits {
 export const DEFAULT_LIMITS: PortLimits = { connections: 64, newPerSecond: 100, timeoutMs: 5_000 };
 /** Maximum number of requests on one connection. Unread responses take the kernel's memory. */
 export const MAX_REQUESTS = 100;
-/** This many bytes hold at most about 50 requests, TLS records, or other things that take time. */
+/**
+ * The size of the chunks in which input is parsed. A chunk contains at most about 50 requests, TLS
+ * records, or other things that take time.
+ */
 export const CHUNK_BYTES = 1024;
-/** Node.js accepts only one connection in each turn, so long turns would also keep probes out. */
+/**
+ * The maximum number of chunks that a port parses in one iteration of the event loop. Node.js
+ * accepts only one connection in each iteration, so long iterations would also keep the kubelet's
+ * probes waiting.
+ */
 export const CHUNKS_PER_ITERATION = 4;
 
+/** A complete HTTP response: its status code, content type, and body. */
 export interface HttpResponse {
   readonly code: number;
   readonly type: string;
@@ -51,11 +61,11 @@ export function textResponse(code: number, body: string): HttpResponse {
 
 /** The open connections of a port. */
 export class Connections {
-  /** With their clients' addresses, the oldest first. */
+  /** The open sockets with their clients' addresses, the oldest first. */
   readonly #open = new Map<Socket, string | undefined>();
   readonly #limits: PortLimits;
   readonly #clock: Clock;
-  /** By address: the new connections in the present second. */
+  /** The number of new connections from each address in the present second. */
   #recent = { second: 0, counts: new Map<string | undefined, number>() };
 
   constructor(limits: PortLimits = DEFAULT_LIMITS, clock: Clock = systemClock) {
@@ -63,7 +73,10 @@ export class Connections {
     this.#clock = clock;
   }
 
-  /** Returns false if it has closed the connection, because its client opens too many. */
+  /**
+   * Adds a new connection, unless its client has opened too many in this second. Then it closes the
+   * connection, and returns false.
+   */
   admit(socket: Socket): boolean {
     const second = Math.floor(this.#clock.now() / 1000);
     if (second !== this.#recent.second) this.#recent = { second, counts: new Map() };
@@ -76,8 +89,9 @@ export class Connections {
   }
 
   /**
-   * If there are too many, closes the oldest one of the client that has the most. Refusing the new
-   * one would let idle connections block the kubelet's probe or the API server's call.
+   * Adds a connection. If there are then too many, closes the oldest one of the client that has the
+   * most. Refusing the new one would let idle connections block the kubelet's probe or the API
+   * server's call.
    */
   add(socket: Socket): void {
     this.#open.set(socket, socket.remoteAddress);
@@ -96,12 +110,19 @@ export class Connections {
   }
 }
 
+/** The request handler of an `HttpService`, its limits, and its TLS settings. */
 export interface HttpServiceOptions {
-  /** Must not reject. `done` resolves when the answer has been sent or the connection closes. */
+  /**
+   * Computes the response to a request. It must not reject. `done` resolves when the response has
+   * been sent or the connection closes.
+   */
   readonly answer: (request: IncomingMessage, done: Promise<void>) => Promise<HttpResponse>;
-  /** DEFAULT_LIMITS when absent. */
+  /** The limits of the port. `DEFAULT_LIMITS` by default. */
   readonly limits?: PortLimits;
-  /** Plain HTTP when absent. Handshakes fail until there is a certificate. */
+  /**
+   * The TLS settings. Without them, the service speaks plain HTTP. With them, handshakes fail until
+   * there is a certificate.
+   */
   readonly tls?: SecureContextOptions;
   /** How long a connection may be idle after a response (ms). The port's timeout by default. */
   readonly idleMs?: number;
@@ -113,17 +134,22 @@ export class HttpService {
   readonly #options: HttpServiceOptions;
   readonly #limits: PortLimits;
   /**
-   * Node.js's servers never listen, but take any stream as a connection. It would answer a request
-   * without a `Host` header itself, without these limits.
+   * The HTTP parser. This server never listens, and gets its connections as streams. Its check of
+   * the `Host` header is off, because Node.js would answer such a request itself, without these
+   * limits.
    */
   readonly #http = createServer({ keepAliveTimeout: 0, requireHostHeader: false });
   readonly #tls: ReturnType<typeof createTlsServer> | undefined;
   readonly #clients = new WeakMap<Duplex, Client>();
   readonly #chunks = new StepQueue(CHUNKS_PER_ITERATION);
-  /** Requests that `answer` works on. Their clients may have left. */
+  /** The number of requests that `answer` works on. Their clients may have left. */
   #working = 0;
 
-  /** @throws Error when `tls` can't be used */
+  /**
+   * Creates the service, without opening a port.
+   *
+   * @throws Error when `tls` can't be used
+   */
   constructor(options: HttpServiceOptions) {
     this.#options = options;
     this.#limits = options.limits ?? DEFAULT_LIMITS;
@@ -148,9 +174,9 @@ export class HttpService {
   }
 
   /**
-   * New connections see this certificate; open ones continue.
+   * Sets the certificate and key for new connections. Open connections continue.
    *
-   * @throws Error when it isn't a certificate
+   * @throws Error when `cert` isn't a certificate
    */
   setCertificate(cert: string, key: string): void {
     this.#tls?.setSecureContext({ ...this.#options.tls, cert, key });
@@ -168,7 +194,8 @@ export class HttpService {
     const { code, type, body, headers } = await this.#answer(request, client.done(response));
     client.end();
     response.once("finish", () => client.idle(this.#options.idleMs ?? this.#limits.timeoutMs));
-    // The rest of a body that nobody wanted isn't worth reading.
+    // Close the connection after its last allowed request, and also if the handler has answered
+    // without reading the whole body, which saves reading the rest.
     const isLast = !request.complete || client.requests === MAX_REQUESTS;
     response.writeHead(code, {
       ...headers,
@@ -211,7 +238,10 @@ class Client {
     this.#wait(this.#timeoutMs);
   }
 
-  /** False if the client didn't wait for the last answer. That closes the connection. */
+  /**
+   * Records the start of a request. If the client hasn't waited for the previous answer, or has
+   * sent too many requests, closes the connection and returns false.
+   */
   begin(request: IncomingMessage): boolean {
     if (this.#request !== undefined || this.requests === MAX_REQUESTS) this.#stream.destroy();
     if (this.#stream.destroyed) return false;
@@ -235,13 +265,16 @@ class Client {
     });
   }
 
-  /** The answer is ready. */
+  /** Records that the answer is ready, and starts the deadline for the client to read it. */
   end(): void {
     this.#request = undefined;
     this.#wait(this.#timeoutMs);
   }
 
-  /** The answer is sent. The next request may have begun already. */
+  /**
+   * Records that the answer was sent, and closes the connection after `ms` without a request. The
+   * next request may have begun already.
+   */
   idle(ms: number): void {
     if (this.#request === undefined) this.#wait(ms);
   }
@@ -250,15 +283,17 @@ class Client {
     this.#deadline?.cancel();
     if (this.#stream.destroyed) return;
     this.#deadline = this.#clock.after(ms, () => {
-      // Once a request is complete, it's the client that waits.
+      // The deadline is only for the client. After a complete request, the delay is the server's
+      // own.
       if (this.#request?.complete !== true) this.#stream.destroy();
     });
   }
 }
 
 /**
- * The same connection, which yields a slice whenever it has its turn. Given a socket, Node.js
- * parses megabytes at once, and doesn't stop when the socket is destroyed.
+ * Wraps a socket in a stream that passes its input on in small chunks, at the pace of `queue`.
+ * Given the socket itself, Node.js parses megabytes at once, and doesn't stop when the socket is
+ * destroyed.
  */
 function inChunks(socket: Duplex, queue: StepQueue): Duplex {
   let isWanted = false;
@@ -280,7 +315,7 @@ function inChunks(socket: Duplex, queue: StepQueue): Duplex {
     final: (done) => socket.end(() => done(void socket.destroy())),
     destroy: (_error, done) => done(void socket.destroy()),
   });
-  // A client may end its side before the last slice has been read.
+  // A client may end its side before the last chunk has been read.
   socket.allowHalfOpen = true;
   socket.on("readable", pass).on("end", pass);
   socket.on("error", () => chunked.destroy()).on("close", () => chunked.destroy());

@@ -186,7 +186,8 @@ test("a self-signed certificate waits for the program's start", async () => {
   });
   expect.assert(late !== undefined);
   open.push(late);
-  // In the time that two other certificates take, this one would be done too.
+  // Wait for two other servers' certificates. By then, `late` would have its own too, if it hadn't
+  // waited.
   await start(authOptions());
   await start(authOptions());
   await expect(get(late)).rejects.toThrow(/alert|EPROTO|ECONNRESET/i);

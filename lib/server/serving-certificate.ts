@@ -8,9 +8,10 @@ import { issueCertificate, type IssuedCertificate } from "./certificates.ts";
 
 /** How often to read the files, and to retry after a failure. */
 const POLL_INTERVAL_MS = 10_000;
-/** A self-signed certificate outlives the process that serves it. */
+/** The validity of a self-signed certificate. It outlasts any process, so it needs no renewal. */
 const SELF_SIGNED_DAYS = 3650;
 
+/** Where `watchCertificate` gets the certificate from, and whom it tells. */
 export interface ServingCertificateOptions {
   readonly clock: Clock;
   readonly log: Logger;
@@ -27,7 +28,10 @@ export interface ServingCertificateOptions {
   readonly signal: AbortSignal;
 }
 
-/** Provides the certificate, and reloads it after each rotation. Never rejects. */
+/**
+ * Calls `onCertificate` with a self-signed certificate, or with the one in `folder`, and then again
+ * after each rotation of those files. Logs errors and retries, and never rejects.
+ */
 export async function watchCertificate({
   clock,
   log,

@@ -23,6 +23,7 @@ export interface TlsFlagTexts {
   readonly curvePreferences: string | undefined;
 }
 
+/** The settings from the TLS flags, or the error in one of them. */
 export type ParsedTlsSettings =
   | { readonly kind: "settings"; readonly settings: TlsSettings }
   | { readonly kind: "error"; readonly message: string };

@@ -1,6 +1,12 @@
-/** What became of the connections of one test. Speakers write it, and the diagnosis reads it. */
+/**
+ * The results of a connection test, in which a speaker opens several TCP connections to a VIP.
+ * Speakers write them, and the diagnosis reads them.
+ */
 
-/** Attempts that are neither connected nor refused got no answer from a pod. */
+/**
+ * How many connections a test has tried, and how they ended. Attempts that are neither connected
+ * nor refused got no answer from a pod.
+ */
 export interface ConnectionCounts {
   readonly attempts: number;
   readonly connected: number;
@@ -8,8 +14,9 @@ export interface ConnectionCounts {
 }
 
 /**
- * Two standard deviations of the difference between two tests. Each test picks its pods at random,
- * so smaller differences mean nothing.
+ * The largest difference between the shares of two tests that counts as chance. Each connection
+ * reaches a random pod. If half of the pods work, and each test has 32 attempts, this is two
+ * standard deviations of the difference.
  */
 const NOISE = 0.25;
 

@@ -4,7 +4,7 @@ import { nonEmpty } from "../non-empty.ts";
 import { CONTROLLER_STATE } from "./contested-services.ts";
 import { fieldsOf, textOf } from "./parse-statuses.ts";
 
-/** Each is undefined if its flag isn't set. */
+/** The controller's flags that the diagnosis depends on. A flag that isn't set is undefined. */
 export interface ControllerSettings {
   readonly loadBalancerClass: string | undefined;
   /** The Helm chart's warnings about its values, separated by empty lines. */
@@ -12,7 +12,8 @@ export interface ControllerSettings {
 }
 
 /**
- * Undefined if no controller has reported.
+ * Reads the settings from the controller's ConfigurationState. Undefined if no controller has
+ * written one.
  *
  * @param states all ConfigurationStates
  */

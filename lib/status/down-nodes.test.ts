@@ -3,7 +3,10 @@ import { downNodesOf, type Report, reportsOf, unreachableNodesOf } from "./down-
 
 const since = "2026-01-01T00:00:00Z";
 
-/** Nodes are letters. "a:bC" means that a reports b and c, and has never heard c. */
+/**
+ * Builds SpeakerStatuses from a short notation in which nodes are letters. "a:bC" means that a
+ * reports b and c as down, and has never heard from c.
+ */
 function statusesOf(reports: readonly string[]): Parameters<typeof reportsOf>[0] {
   return reports.map((report) => {
     const [reporter = "", down = ""] = report.split(":");
@@ -35,18 +38,18 @@ describe("the vote on which nodes are down", () => {
       ["a:b", "c:a"],
       "a",
     ],
-    ["a firewall cuts one node off", "abc", ["a:bc", "b:a", "c:a"], "a"],
+    ["a firewall blocks one node", "abc", ["a:bc", "b:a", "c:a"], "a"],
     ["another node fails after that", "abc", ["a:bc", "b:ac", "c:a"], "ac"],
     ["one speaker of three lies", "abc", ["a:c"], ""],
     ["one speaker repeats its lie", "abc", ["a:ccc"], ""],
-    ["one speaker also accuses a witness", "abcd", ["a:cd"], ""],
+    ["one speaker also reports a live node", "abcd", ["a:cd"], ""],
     ["two speakers of many lie", "abcdefghijkl", ["a:l", "b:l"], ""],
     ["two halves can't reach each other", "abcd", ["a:cd", "b:cd", "c:ab", "d:ab"], ""],
     ["the reporters have no ready speaker", "ab", ["x:b", "y:b", "z:b"], ""],
     ["nobody has heard a node at another site", "abc", ["a:C", "b:C", "c:AB"], "C"],
     ["two nodes have never heard each other", "ab", ["a:B", "b:A"], "AB"],
     ["a node fails beside one at another site", "abc", ["a:C", "b:aC", "c:AB"], "aC"],
-    ["one witness has restarted", "abc", ["a:c", "b:C"], "c"],
+    ["one reporter has restarted", "abc", ["a:c", "b:C"], "c"],
   ])("%s", (_, ready, reports, expected) => {
     expect(verdicts(ready, reportsOf(statusesOf(reports), []))).toBe(expected);
   });

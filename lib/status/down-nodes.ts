@@ -9,22 +9,29 @@ import type { CustomResource } from "../kube/objects.ts";
 import { CONTROLLER_STATE } from "./contested-services.ts";
 import { speakerStatusOf } from "./speaker-status.ts";
 
-/** This many votes are always enough. In a large cluster, only a few speakers observe each node. */
+/**
+ * This many votes always declare a node down, even if they aren't a majority. In a large cluster,
+ * only a few speakers observe each node.
+ */
 const ENOUGH_VOTES = 3;
-/** Most entries of `refutedReports` in the controller's ConfigurationState. */
+/**
+ * The maximum number of entries in `refutedReports` of the controller's ConfigurationState. It
+ * lists the reports about nodes whose kubelet has kept renewing its Lease.
+ */
 export const MAX_REPORTS_WITH_LIVE_KUBELET = 1_000;
 
-/** By name of the node: when it stopped answering (RFC 3339). */
+/** The nodes that are down: for each name, when the node stopped answering (RFC 3339). */
 export type DownNodes = ReadonlyMap<string, string>;
 
-/** One silence of one node, as one speaker observes it. */
+/** Identifies one speaker's report that a node has been silent since a certain time. */
 export interface ReportId {
   readonly node: string;
   readonly reporter: string;
-  /** RFC 3339, by the reporter's clock. */
+  /** When the node stopped answering (RFC 3339), by the reporter's clock. */
   readonly since: string;
 }
 
+/** One speaker's report that a node doesn't answer. It counts as a vote that the node is down. */
 export interface Report extends ReportId {
   /**
    * Whether the report suggests that the node has failed, and isn't only unreachable: the reporter
@@ -33,6 +40,7 @@ export interface Report extends ReportId {
   readonly indicatesFailure: boolean;
 }
 
+/** A text that identifies the report, for sets and maps. */
 export function keyOfReport({ node, reporter, since }: ReportId): string {
   return `${node} ${reporter} ${since}`;
 }

@@ -5,6 +5,7 @@ import type { LeaderChange } from "./speaker-status.ts";
 /** The reasons that say that another node was the leader before. */
 const MOVES: readonly string[] = ["LeaderDead", "HandedOver", "LeaderNotFresh", "GroupMerged"];
 
+/** Whether the `reason` of a ServiceL2Status says that another node was the leader before. */
 export function isMove(reason: string): boolean {
   return MOVES.includes(reason);
 }

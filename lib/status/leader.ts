@@ -6,18 +6,23 @@ import { compareText } from "../compare-text.ts";
 import type { CustomResource } from "../kube/objects.ts";
 import { speakerStatusOf } from "./speaker-status.ts";
 
-/** How many speakers are known not to reach the node. A speaker only knows that of itself. */
+/**
+ * Returns how many speakers report that they can't reach a node. Inside a speaker, only its own
+ * report is known.
+ */
 export type UnreachableReportCounter = (node: string) => number;
 
+/** The node that a ServiceL2Status names as the leader, and since when it leads. */
 interface L2StatusFields {
   readonly node?: string | undefined;
-  /** RFC 3339, whole seconds. */
+  /** When the node became the leader (RFC 3339, whole seconds). */
   readonly since?: string | undefined;
 }
 
 /**
- * The status of the leader among those of one Service: the node that most others reach, and of
- * these the latest. Skips objects that were just created, and name no node yet.
+ * Picks the status of the real leader among the ServiceL2Statuses of one Service. That's the node
+ * that the fewest speakers report as unreachable, and of those the latest to become leader. Skips
+ * objects that were just created, and name no node yet.
  */
 export function leaderAmong<T extends L2StatusFields>(
   statuses: readonly T[],
@@ -36,7 +41,11 @@ export function downOrUnreachableNodesOf(object: CustomResource): ReadonlySet<st
   return new Set([...downNodes.map(({ node }) => node), ...unreachableNodes]);
 }
 
-/** @param ready the nodes whose speaker is ready. The reports of others are stale. */
+/**
+ * Creates a function that counts the SpeakerStatuses that report a node as down or unreachable.
+ *
+ * @param ready the nodes whose speaker is ready. The reports of others are stale.
+ */
 export function unreachableReportCounterOf(
   speakerStatuses: readonly CustomResource[],
   ready: ReadonlySet<string>,

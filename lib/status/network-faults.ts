@@ -1,12 +1,13 @@
-/** The faults in a SpeakerStatus in words, for events and for `kubectl herald`. */
+/** Describes the faults that a SpeakerStatus reports, for events and for `kubectl herald`. */
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
 import { seeTroubleshooting } from "./troubleshooting.ts";
 
-/** Most nodes in a message. */
+/** The maximum number of nodes that a message names. */
 const MAX_NAMES = 5;
 
 const REMOVE_UNUSABLE = "Remove it from the pool, because a Service can't use it.";
 
+/** A problem as the user reads it: a reason in CamelCase, a message, and what to do next. */
 export interface Fault {
   readonly reason: string;
   /** What happened, and why. */
@@ -14,6 +15,7 @@ export interface Fault {
   readonly nextStep: string;
 }
 
+/** Describes that another machine, or a node's own interface, has the address of a VIP. */
 export function describeConflict({ address, mac, node }: AddressConflict): Fault {
   if (node !== undefined) {
     return {
@@ -33,6 +35,10 @@ export function describeConflict({ address, mac, node }: AddressConflict): Fault
   };
 }
 
+/**
+ * Describes that the speaker on `node` can't reach the speakers on the nodes in `others`.
+ * `hasOtherKey` says that their messages arrive, but can't be decrypted.
+ */
 export function describeUnreachable(
   node: string,
   others: readonly string[],
@@ -52,7 +58,11 @@ export function describeUnreachable(
   };
 }
 
-/** @param node the node whose speaker reports the warning */
+/**
+ * Describes an address that a pool shouldn't contain.
+ *
+ * @param node the node whose speaker reports the warning
+ */
 export function describePoolWarning({ reason, address }: PoolWarning, node: string): Fault {
   const fault = (what: string, nextStep: string): Fault => ({
     reason,
@@ -88,6 +98,7 @@ export function describePoolWarning({ reason, address }: PoolWarning, node: stri
   }
 }
 
+/** The fault as the body of a Kubernetes event of type Warning. */
 export function warningOf({ reason, message, nextStep }: Fault): {
   readonly type: "Warning";
   readonly reason: string;

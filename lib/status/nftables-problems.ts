@@ -14,6 +14,7 @@ const FEATURES = {
   },
 } as const;
 
+/** Says why connection draining or ping doesn't work on the node, the effect, and what to do. */
 export function describeNftablesProblem(
   node: string,
   { feature, reason, detail = "" }: NftablesProblem,
@@ -39,7 +40,11 @@ export function describeNftablesProblem(
   return { reason, message: `${subject} on node ${node}, because ${cause}. ${effect}`, nextStep };
 }
 
-/** @param detail the first line of an error of `runProgram` */
+/**
+ * What the user should check after `nft` has failed.
+ *
+ * @param detail the first line of an error of `runProgram`
+ */
 function nftAdvice(detail: string, modules: string): string {
   if (/^(ended by SIGKILL|no result within)/.test(detail)) {
     return "Check that the speaker has enough memory and CPU time.";

@@ -10,17 +10,20 @@ import type { ConnectionCounts } from "./connection-counts.ts";
 
 /** A ServiceL2Status: the layer 2 leader of a Service. */
 export interface LeaderStatus {
-  /** "namespace/name". */
+  /** The Service's key, "namespace/name". */
   readonly service: string;
   readonly node: string;
-  /** RFC 3339. */
+  /** When the node became the leader (RFC 3339). */
   readonly since: string | undefined;
-  /** One word, such as "LeaderDead". */
+  /** Why the node became the leader, in one word, such as "LeaderDead". */
   readonly reason: string | undefined;
   readonly mac: string | undefined;
-  /** Empty means all interfaces. */
+  /** The interfaces on which the leader announces the VIP. An empty list means all. */
   readonly interfaces: readonly string[];
-  /** The latest connection from another node. Undefined if there was none since this node leads. */
+  /**
+   * The latest connection test from another node. Undefined if there was none since this node
+   * became the leader.
+   */
   readonly test: ConnectionTestStatus | undefined;
 }
 
@@ -28,9 +31,9 @@ export interface LeaderStatus {
 export interface ConnectionTestStatus {
   /** Name of the node that ran the test. */
   readonly from: string;
-  /** One word, such as "Connected". */
+  /** The result in one word, such as "Connected". */
   readonly result: string;
-  /** Of a Service with two addresses: the one that has failed. */
+  /** The address that has failed, if the Service has two. */
   readonly address: string | undefined;
   /** The MAC address of another machine that has the Service's address. */
   readonly mac: string | undefined;
@@ -42,20 +45,20 @@ export interface ConnectionTestStatus {
   readonly closedPorts: readonly number[];
   /** The number of TCP ports that the test left out. */
   readonly skippedPorts: number;
-  /** All 0 if no connection was tried. */
+  /** How many connections were tried, and how they ended. All counts are 0 if none was tried. */
   readonly connections: ConnectionCounts;
 }
 
 /** A ServiceBGPStatus: a node that announces a Service to BGP peers. */
 export interface RouteStatus {
-  /** "namespace/name". */
+  /** The Service's key, "namespace/name". */
   readonly service: string;
   readonly node: string;
   /** Names of the BGPPeers that get the route when their sessions are established. */
   readonly peers: readonly string[];
 }
 
-/** A BGPSessionState. */
+/** A BGPSessionState: the state of one node's session with one BGP peer. */
 export interface SessionStatus {
   readonly node: string;
   /** Name of the BGPPeer. */
@@ -63,24 +66,25 @@ export interface SessionStatus {
   /** Address or interface of the router. */
   readonly peer: string;
   readonly vrf: string | undefined;
-  /** "Established", or an earlier state. "Unknown" if the node is down. */
+  /** The session's state: "Established", an earlier state, or "Unknown" if the node is down. */
   readonly state: string;
-  /** RFC 3339. */
+  /** When the session entered its state (RFC 3339). */
   readonly since: string | undefined;
   /** The families of routes that it's configured to carry. */
   readonly families: readonly IpFamily[];
   /** The next hop for each family whose routes the router has received. */
   readonly nextHops: Readonly<Partial<Record<IpFamily, string>>>;
-  /** As negotiated, while the session is established. 0 means no limit. */
+  /** The negotiated hold time, while the session is established. 0 means no limit. */
   readonly holdTimeSeconds?: number;
   readonly prefixesSent: number;
-  /** "N/A" without BFD. */
+  /** The state of the BFD session, or "N/A" without BFD. */
   readonly bfd: string;
-  /** One word, such as "OtherSpeaker". */
+  /** Why the session is down, in one word, such as "OtherSpeaker". */
   readonly reason: string | undefined;
   readonly lastError: string | undefined;
 }
 
+/** Reads a ServiceL2Status. Missing and invalid fields read as empty. */
 export function leaderStatus(resource: CustomResource): LeaderStatus {
   const status = fieldsOf(resource.status);
   const interfaces = Array.isArray(status["interfaces"])
@@ -120,6 +124,7 @@ function connectionTestStatus(
   };
 }
 
+/** Reads a ServiceBGPStatus. Missing and invalid fields read as empty. */
 export function routeStatus(resource: CustomResource): RouteStatus {
   const status = fieldsOf(resource.status);
   return {
@@ -129,6 +134,7 @@ export function routeStatus(resource: CustomResource): RouteStatus {
   };
 }
 
+/** Reads a BGPSessionState. Missing and invalid fields read as empty. */
 export function sessionStatus(resource: CustomResource): SessionStatus {
   const status = fieldsOf(resource.status);
   const listed = Array.isArray(status["addressFamilies"]) ? status["addressFamilies"] : [];
@@ -162,16 +168,17 @@ export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 
-/** For a field that every valid status has. Anything but a string reads as an empty text. */
+/** The value if it's a string, and otherwise "". It's for fields that every valid status has. */
 export function textOf(value: unknown): string {
   return typeof value === "string" ? value : "";
 }
 
-/** For a field that a status can lack. */
+/** The value if it's a string that isn't empty, and otherwise undefined. */
 function optionalTextOf(value: unknown): string | undefined {
   return nonEmpty(textOf(value));
 }
 
+/** The value if it's a number, and otherwise 0. */
 export function numberOf(value: unknown): number {
   return typeof value === "number" ? value : 0;
 }

@@ -1,18 +1,25 @@
 /**
- * What would keep a controller from marking the pods of a failed node as not ready. Each replica
- * publishes its cause in `status.markingObstacles` of the controller's ConfigurationState.
+ * The causes, such as a missing permission, that would keep a controller from marking the pods of a
+ * failed node as not ready. Each replica publishes its cause in `status.markingObstacles` of the
+ * controller's ConfigurationState.
  */
 import type { CustomResource } from "../kube/objects.ts";
 import { CONTROLLER_STATE } from "./contested-services.ts";
 import { fieldsOf, textOf } from "./parse-statuses.ts";
 
-/** The cause, and what to do about it, in whole sentences. */
+/**
+ * Why a controller couldn't mark the pods of a failed node, and what to do about it, in whole
+ * sentences.
+ */
 export interface SlowRecoveryCause {
   readonly message: string;
   readonly nextStep: string;
 }
 
-/** What each cause means for users. */
+/**
+ * The sentence that tells users the effect of a `SlowRecoveryCause`, which is the same for all
+ * causes.
+ */
 export const SLOW_RECOVERY =
   "If a node fails, its pods may stay in their Services for about 50 seconds.";
 

@@ -7,10 +7,7 @@ import {
   readSpec,
 } from "../field-errors.ts";
 
-/**
- * Validated parameters of a session, with defaults for missing fields. All intervals are in
- * milliseconds.
- */
+/** A validated BFDProfile: the parameters of a BFD session, with defaults for missing fields. */
 export interface BfdProfile {
   readonly name: string;
   readonly receiveIntervalMs: number;
@@ -22,6 +19,7 @@ export interface BfdProfile {
   readonly minimumTtl: number;
 }
 
+/** The allowed values of a numeric field, and the default that applies if the field is absent. */
 interface Bounds {
   readonly min: number;
   readonly max: number;
@@ -33,7 +31,10 @@ const RECEIVE: Bounds = { ...INTERVAL, absent: 300 };
 const TRANSMIT: Bounds = { ...INTERVAL, absent: 300 };
 const ECHO: Bounds = { ...INTERVAL, absent: 50 };
 const MULTIPLIER: Bounds = { min: 2, max: 255, absent: 3 };
-/** By default, any TTL will do, as in FRR with `ebgp-multihop`. BIRD starts with a TTL of 64. */
+/**
+ * The bounds of `minimumTtl`. The default accepts any TTL, as FRR does with `ebgp-multihop`. A high
+ * minimum would reject peers such as BIRD, whose packets start with a TTL of 64.
+ */
 const TTL: Bounds = { min: 1, max: 254, absent: 1 };
 
 /** Reads the spec of a profile. An invalid field adds an error and gets its default. */

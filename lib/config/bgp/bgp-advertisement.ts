@@ -24,12 +24,12 @@ import {
   type CommunityNames,
 } from "./community.ts";
 
-/** A validated advertisement. */
+/** A validated BGPAdvertisement. */
 export interface BgpAdvertisement {
   readonly name: string;
   /** Names of the pools to announce, sorted. They exist in the same configuration. */
   readonly pools: readonly string[];
-  /** Names of BGPPeers; empty means every peer. */
+  /** Names of the BGPPeers that get the routes. An empty list means every peer. */
   readonly peers: readonly string[];
   /** Length of the announced prefixes, by family: 1 to 32, 0 to 128. */
   readonly aggregationLength: Readonly<Record<IpFamily, number>>;
@@ -37,16 +37,16 @@ export interface BgpAdvertisement {
   readonly localPref: number;
   /** How many extra times the local ASN is in the AS_PATH, 0 to 10. */
   readonly asPathPrepend: number;
-  /** Sorted by text, without duplicates. */
+  /** The communities of the routes, sorted by their text, without duplicates. */
   readonly communities: readonly BgpCommunity[];
   /**
-   * With externalTrafficPolicy Local, routers should send each node traffic in proportion to its
-   * pods.
+   * Whether routers should send each node traffic in proportion to its number of pods. It applies
+   * only to Services with `externalTrafficPolicy: Local`.
    */
   readonly weightByPods: boolean;
-  /** ORed; empty means every node. */
+  /** A node announces the routes if any of these selectors matches it, or if there are none. */
   readonly nodeSelectors: readonly LabelSelector[];
-  /** ORed; empty means every Service. */
+  /** A Service is announced if any of these selectors matches it, or if there are none. */
   readonly serviceSelectors: readonly LabelSelector[];
 }
 
@@ -59,8 +59,8 @@ export interface AdvertisedPool extends SelectablePool {
 export interface AdvertisementContext {
   readonly pools: readonly AdvertisedPool[];
   /**
-   * Undefined if the Community resources weren't read. Names of communities then aren't
-   * checked.
+   * The names that Community resources define. Undefined if those resources weren't read. An
+   * unknown name is then no error.
    */
   readonly communityNames: CommunityNames | undefined;
 }
@@ -71,6 +71,7 @@ const LENGTH_FIELD: Readonly<Record<IpFamily, string>> = {
 };
 const MIN_LENGTH: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 0 };
 const MAX_LOCAL_PREF = 0xffff_ffff;
+/** The highest `asPathPrepend` that a BGPAdvertisement may have. */
 export const MAX_AS_PATH_PREPEND = 10;
 /**
  * Maximum number of communities per route, as in MetalLB. More don't fit into the attribute's usual
@@ -151,7 +152,10 @@ function readLength(field: Field, family: IpFamily): number {
   return max;
 }
 
-/** A number of at least 0. If it's absent, it's 0. */
+/**
+ * Reads a whole number from 0 to `max`. An absent field reads as 0, and so does an invalid one,
+ * which adds an error. `what` names the field in that error.
+ */
 function readUpTo(max: number, field: Field, what: string): number {
   const value = readInteger(field) ?? 0;
   if (value >= 0 && value <= max) return value;

@@ -21,12 +21,16 @@ const KINDS = {
 
 type Kind = keyof typeof KINDS;
 
+/** A BGP community: the two numbers of a standard one, or the three of a large one. */
 export interface BgpCommunity {
   readonly kind: Kind;
   readonly numbers: readonly number[];
 }
 
-/** The canonical text, which readCommunityValue can read. */
+/**
+ * The community as text, such as "65535:65282" or "large:1:2:3". `readCommunityValue` is the
+ * reverse.
+ */
 export function formatCommunity({ kind, numbers }: BgpCommunity): string {
   return KINDS[kind].prefix + numbers.join(":");
 }
@@ -64,7 +68,7 @@ export function readCommunity(
   return names;
 }
 
-/** A community in text form, or undefined after an error. */
+/** Reads the text of a community. If it's invalid, adds an error and returns undefined. */
 export function readCommunityValue(field: Field): BgpCommunity | undefined {
   const text = readString(field);
   if (text === undefined) return undefined;

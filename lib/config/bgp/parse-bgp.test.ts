@@ -394,7 +394,7 @@ describe("a BFDProfile", () => {
   });
 });
 
-test("never throws, whatever the resources hold", () => {
+test("never throws, whatever the resources contain", () => {
   const anything = fc.array(
     fc.record({ metadata: fc.record({ name: fc.string() }), spec: fc.jsonValue() }),
     { maxLength: 3 },

@@ -28,28 +28,30 @@ export interface BgpResources {
   readonly advertisements?: readonly CustomResource[];
   readonly communities?: readonly CustomResource[];
   readonly bfdProfiles?: readonly CustomResource[];
-  /** Used only to resolve references. parseConfig checks the pools. */
+  /** The IPAddressPools that advertisements can select. Their own errors aren't reported here. */
   readonly pools?: readonly CustomResource[];
 }
 
 /**
- * Labels of the nodes that the configuration applies to: all nodes of the cluster, or one. "any"
- * assumes that every two selectors share a node, so that a configuration without errors is valid
- * for all sets of nodes.
+ * The nodes for which to check the configuration, each given by its labels: all nodes of the
+ * cluster, or one. Two peers or advertisements conflict only if both select one of these nodes.
+ * "any" assumes that they always do, so that a configuration without errors is valid whichever
+ * nodes join later.
  */
 export type ConfiguredNodes = readonly (Labels | undefined)[] | "any";
 
+/** The valid BGP resources, in Herald's own types. */
 export interface BgpConfig {
-  /** By name, in the order of names. */
+  /** The peers by their name, sorted. */
   readonly peers: ReadonlyMap<string, BgpPeer>;
-  /** In the order of names. */
+  /** The advertisements, sorted by name. */
   readonly advertisements: readonly BgpAdvertisement[];
   readonly bfdProfiles: ReadonlyMap<string, BfdProfile>;
 }
 
 /**
- * Leaves out the peers and advertisements that select other nodes, so that their errors don't
- * affect this node.
+ * The resources without the peers and advertisements that don't select the node with these labels,
+ * so that their errors don't affect that node. A resource whose selectors are invalid stays.
  */
 export function resourcesForNode(resources: BgpResources, labels: Labels): BgpResources {
   const concerns = ({ metadata: { name }, spec }: CustomResource): boolean => {
@@ -193,7 +195,10 @@ function checkPeers(
   });
 }
 
-/** The results of `sessionKeyOf`. Each peer is compared with all others, for each admission review. */
+/**
+ * Caches the results of `sessionKeyOf`, because each admission review compares each peer with all
+ * others.
+ */
 const sessions = new WeakMap<BgpPeer, string>();
 
 /** A text that is equal for two peers if they describe the same session. */
@@ -242,8 +247,8 @@ interface ConflictContext {
 }
 
 /**
- * A prefix has one LOCAL_PREF and one AS_PATH, so advertisements of the same prefix to the same
- * peer must agree.
+ * Returns the advertisement, unless one of `others` gives the same prefix, peer, and node another
+ * LOCAL_PREF or AS path prepend. A route has only one of each, so that adds an error.
  */
 function unlessConflicting(
   own: BgpAdvertisement,
@@ -286,10 +291,16 @@ function overlap(a: readonly string[], b: readonly string[]): boolean {
   return a.length === 0 || b.length === 0 || a.some((name) => b.includes(name));
 }
 
-/** Whether both select a common node. Two empty lists select every node, including future ones. */
+/**
+ * Tells whether two lists of node selectors select a common node. Two empty lists always do,
+ * because they also select future nodes.
+ */
 type NodeOverlap = (a: readonly LabelSelector[], b: readonly LabelSelector[]) => boolean;
 
-/** Matches each list of selectors against the nodes only once, not for each pair of objects. */
+/**
+ * Creates the `NodeOverlap` function for these nodes. It matches each list of selectors against the
+ * nodes only once, and not again for each pair of objects.
+ */
 function nodeOverlapOf(nodes: ConfiguredNodes): NodeOverlap {
   if (nodes === "any") return () => true;
   const known = new Map<readonly LabelSelector[], ReadonlySet<Labels | undefined>>();

@@ -18,6 +18,7 @@ import { mergePatch, strategicMergePatch } from "./patch-fake.ts";
 import { matchesList } from "./selectors-fake.ts";
 import { FakeWatches } from "./watches-fake.ts";
 
+/** The kind of a call to the API server. */
 export type Verb = "get" | "list" | "watch" | "create" | "patch" | "delete";
 
 /** The calls that `failNext` lets fail. A missing field matches every call. */
@@ -52,7 +53,10 @@ const withStatus = new Set([
   "bgpsessionstates",
 ]);
 
-/** All objects are copied on their way in and out. */
+/**
+ * A `KubeClient` that keeps its objects in memory, and can inject faults. All objects are copied on
+ * their way in and out.
+ */
 export class FakeKubeClient implements KubeClient {
   /** All calls so far, with those that failed. */
   readonly calls: Call[] = [];
@@ -106,7 +110,7 @@ export class FakeKubeClient implements KubeClient {
     });
   }
 
-  /** The next matching calls reject. */
+  /** Makes the next calls that match `failure` reject with its error. */
   failNext(failure: Failure): void {
     this.#failures.push({ failure, left: failure.times ?? 1 });
   }
@@ -117,15 +121,19 @@ export class FakeKubeClient implements KubeClient {
     this.#reviewers.set(typeKey(type), (object) => onReview(object as T));
   }
 
-  /** While true, every call rejects with code 0, and open watches end with that error. */
+  /**
+   * Starts or ends an outage of the API server. During it, every call rejects with code 0. Open
+   * watches end with that error.
+   */
   outage(down: boolean): void {
     this.#down = down;
     if (down) this.#watches.end(unreachable());
   }
 
   /**
-   * While true, no response comes, as after a cable is cut: calls reject with code 0. Watches that
-   * were open stay silent. Afterwards they end, as when the client replaces its connection.
+   * Starts or ends a time without responses, as after a cable is pulled. Calls reject with code 0,
+   * and open watches stay silent. Afterwards those watches end, as when the client replaces its
+   * connection.
    */
   hang(hanging: boolean): void {
     if (hanging) this.#watches.mute();
@@ -185,7 +193,8 @@ export class FakeKubeClient implements KubeClient {
         yield event;
       } else {
         const copy = structuredClone(event.object);
-        // The table of this type holds only objects of its shape, and `transform` keeps it.
+        // The cast is safe: this type's table has only objects of its shape, and `transform` keeps
+        // that shape.
         yield { type: event.type, object: (transform === undefined ? copy : transform(copy)) as T };
       }
     }

@@ -13,7 +13,10 @@ export function matchesList(object: KubeObject, options: ListOptions): boolean {
   );
 }
 
-/** `a=b`, `a==b`, `a!=b`, `a`, `!a`, `a in (b,c)`, `a notin (b,c)`, joined by commas. */
+/**
+ * Whether the labels match a selector with these requirements, joined by commas: `a=b`, `a==b`,
+ * `a!=b`, `a`, `!a`, `a in (b,c)`, `a notin (b,c)`.
+ */
 function matchesLabels(labels: Readonly<Record<string, string>>, selector: string): boolean {
   return requirements(selector).every((requirement) => {
     const [, setKey = "", setOperator, values = ""] =
@@ -29,7 +32,10 @@ function matchesLabels(labels: Readonly<Record<string, string>>, selector: strin
   });
 }
 
-/** `metadata.name=x` and other paths with `=` or `!=`. */
+/**
+ * Whether the object matches a field selector such as `metadata.name=x`. Any path works, with `=`
+ * or `!=`.
+ */
 function matchesFields(object: KubeObject, selector: string): boolean {
   return requirements(selector).every((requirement) => {
     const [, path = "", operator, wanted = ""] = /^([^=!]+)(==|!=|=)(.*)$/.exec(requirement) ?? [];

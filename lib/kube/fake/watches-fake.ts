@@ -6,7 +6,7 @@ import { matchesList } from "./selectors-fake.ts";
 /** One change of one object. `previous` is what was stored before. */
 export interface HistoryEntry {
   readonly version: number;
-  /** "group/plural". */
+  /** The object's kind, as "group/plural". */
   readonly typeKey: string;
   readonly object: KubeObject;
   readonly previous: KubeObject | undefined;
@@ -54,7 +54,7 @@ export class FakeWatches {
     }
   }
 
-  /** The open watches get no more events, and don't end. */
+  /** Silences the open watches: they get no more events, and don't end. */
   mute(): void {
     for (const watch of this.#watches) this.#muted.add(watch);
     this.#watches.clear();
@@ -81,9 +81,9 @@ export class FakeWatches {
   }
 
   /**
-   * Follows the changes after `options.resourceVersion` until the signal, the end, or an error.
+   * Yields the changes after `options.resourceVersion`, until the watch is aborted or ended.
    *
-   * @throws KubeError 410
+   * @throws KubeError 410 if that version was compacted
    */
   async *events(typeKey: string, options: WatchOptions): AsyncGenerator<WatchEvent<KubeObject>> {
     const from = Number(options.resourceVersion);
@@ -139,7 +139,10 @@ export class FakeWatches {
   }
 }
 
-/** An object that no longer matches the watch's selector is "DELETED" for this watch. */
+/**
+ * Queues a change for a watch, if it concerns that watch. An object that no longer matches the
+ * watch's selector is reported as "DELETED".
+ */
 function push(watch: Watch, entry: HistoryEntry): void {
   if (entry.typeKey !== watch.typeKey) return;
   const before = entry.previous !== undefined && matchesList(entry.previous, watch.options);

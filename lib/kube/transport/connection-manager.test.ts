@@ -10,7 +10,10 @@ import type {
 } from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
 
-/** A dead server completes no TCP handshake. A stalled one does, because its kernel runs. */
+/**
+ * A fake API server. A dead one completes no TCP handshake. A stalled one does, because its kernel
+ * runs.
+ */
 class Server {
   state: "up" | "stalled" | "dead" = "up";
   readyz: number | "hangs" = 200;
@@ -63,12 +66,15 @@ interface ConnectionManagerFixture {
   readonly manager: ConnectionManager;
   readonly connections: readonly FakeConnection[];
   readonly count: { dials: number };
-  /** The first connection, and its connection. */
+  /** The first connection as the manager sees it. `connection` is the fake behind it. */
   readonly first: MonitoredConnection;
   readonly connection: FakeConnection;
 }
 
-/** A manager that is connected to the first server. Later dials reach the others; the last repeats. */
+/**
+ * Creates a manager that is connected to the first server. Each later dial reaches the next server,
+ * or else the last one.
+ */
 async function connect(...servers: [Server, ...Server[]]): Promise<ConnectionManagerFixture> {
   const clock = new FakeClock();
   const connections: FakeConnection[] = [];
@@ -127,7 +133,7 @@ test("a dead server is replaced within 1.2 s, even if two dials lead to it again
   expect(first).toMatchObject({ end: "Replaced", connection: { isClosed: true } });
 });
 
-test("a suspected server has 50 ms to answer", async () => {
+test("after checkNow, a server has 50 ms to answer", async () => {
   const [dead, live] = [new Server(), new Server()];
   const { clock, manager, first } = await connect(dead, live);
   manager.checkNow();

@@ -14,11 +14,17 @@ import type { DialOptions } from "./dial.ts";
 import { ReadinessCheck, type ReadinessCheckOptions } from "./readiness-check.ts";
 import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 
-/** A ping is late after this time (milliseconds). */
+/**
+ * A ping is late after this time, and a second connection is dialed (milliseconds). With less time,
+ * a busy server gets needless TLS handshakes. With more, a dead one is replaced later.
+ */
 const LATE_MS = 500;
-/** Replaces LATE_MS when there is a reason to suspect that the server has died (milliseconds). */
+/** Replaces `LATE_MS` in `checkNow`, when the server's node may have died (milliseconds). */
 const URGENT_LATE_MS = 50;
-/** A slow server gets twice the time of its last answer, up to this limit (milliseconds). */
+/**
+ * If the last ping was slow, the next one is late only after twice that time, up to this limit
+ * (milliseconds).
+ */
 const MAX_LATE_MS = 1_500;
 /**
  * Times until the next dial, while earlier ones get no TCP connection (milliseconds). The last one
@@ -33,10 +39,14 @@ const REDIAL_MS = [150, 150, 150, 250, 250, 500] as const;
  */
 const BUSY_REDIAL_MS = 5_000;
 /**
- * After a dial has failed, the next one waits for a share of the time for which dials have failed
- * in that way, up to a limit (milliseconds). A failed TLS handshake, as with an expired
- * certificate, costs the server much, and doesn't end soon. Any other failure costs it next to
- * nothing, and ends when it's back.
+ * The backoff after a failed dial: the next one waits for `share` of the time for which dials have
+ * failed in that way, and at most for `longestMs`.
+ *
+ * - A failed TLS handshake, as with an expired certificate, is expensive for the server, and isn't
+ *   fixed soon. Without a backoff, it caused 20 handshakes a second. The pause reaches 15 s after a
+ *   minute.
+ * - Any other failure, such as a refusal, costs the server next to nothing, and its return should be
+ *   noticed at once. The pause reaches 0.5 s only after two minutes.
  */
 const AFTER_FAILURE = {
   handshake: { share: 1 / 4, longestMs: 15_000 },
@@ -45,6 +55,7 @@ const AFTER_FAILURE = {
 /** Longest time for one dial, as client-go's for the TLS handshake (milliseconds). */
 const DIAL_TIMEOUT_MS = 10_000;
 
+/** How a `ConnectionManager` dials, and how often it pings. */
 export interface ConnectionManagerOptions extends ReadinessCheckOptions {
   /** Time from one answer to the next ping (milliseconds). */
   readonly pingIntervalMs: number;
@@ -74,6 +85,10 @@ interface DialFailure {
   readonly nextDialAt: number;
 }
 
+/**
+ * Keeps one connection to the API server, and replaces it when it ends, stops answering pings, or
+ * leads to a server that isn't ready.
+ */
 export class ConnectionManager {
   readonly #options: ConnectionManagerOptions;
   #current: MonitoredConnection | undefined;
@@ -81,9 +96,9 @@ export class ConnectionManager {
   #draining: Connection[] = [];
   /** Ends the dials in progress. Undefined if there are none. */
   #dials: AbortController | undefined;
-  /** Waits for the next ping, for its answer, or for the next dial. */
+  /** The only timer. It runs until the next ping, until a ping is late, or until the next dial. */
   #timer: Timer | undefined;
-  /** The callers of `untilAlive`, which wait for the server's next sign of life. */
+  /** The callers of `untilAlive`, which wait for the server's next answer. */
   readonly #waiters = new Set<PromiseWithResolvers<void>>();
   #failure: DialFailure | undefined;
   #answeredAt = 0;
@@ -99,7 +114,8 @@ export class ConnectionManager {
   }
 
   /**
-   * Pings or dials, and resolves at the next sign of life.
+   * Pings the server, or dials if there is no usable connection. Resolves when the server answers
+   * either.
    *
    * @throws Error when there is no connection and a dial fails, or when `signal` is aborted
    */
@@ -160,8 +176,8 @@ export class ConnectionManager {
   }
 
   /**
-   * Any frame counts as an answer, because the ping's own answer may be queued behind a large
-   * response.
+   * Whether any data has arrived since the pending ping was sent. That counts as an answer, because
+   * the ping's own answer may be queued behind a large response.
    */
   get #hasAnswered(): boolean {
     const ping = this.#current?.ping;
@@ -208,7 +224,7 @@ export class ConnectionManager {
     this.#startDials();
   }
 
-  /** Returns the connection that was in use. */
+  /** Stops using the current connection, and returns it without closing it. */
   #giveUp(reason: "Replaced" | undefined): Connection | undefined {
     const monitored = this.#current;
     if (monitored === undefined) return undefined;
@@ -226,7 +242,10 @@ export class ConnectionManager {
     this.#dialNext(this.#dials.signal, 0);
   }
 
-  /** Earlier dials continue, so that a slow path gets all the time that it needs. */
+  /**
+   * Starts a dial, and plans the next one. Earlier dials continue, so that a slow path gets all the
+   * time that it needs.
+   */
   #dialNext(signal: AbortSignal, count: number): void {
     if (this.#hasAnswered) return this.#onAlive();
     const isWanted = this.#waiters.size > 0 || this.#current?.connection.needsPings === true;

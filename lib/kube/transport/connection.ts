@@ -1,18 +1,23 @@
 /** What HTTP/2 and HTTP/1.1 have in common, for the code that sends requests and monitors them. */
 import type { Readable } from "node:stream";
 
+/** An HTTP request to the API server. */
 export interface ConnectionRequest {
   readonly method: "GET" | "POST" | "PATCH" | "DELETE";
   /** Path and query below the server's own address. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** The response lasts for minutes, and the caller can resume it. */
+  /**
+   * Whether the request is a watch, whose response lasts for minutes. The connection may end it
+   * early, because the caller can resume it.
+   */
   readonly isWatch?: boolean;
-  /** Ends the request and its response. */
+  /** Aborts the request and its response. */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** An HTTP response whose headers have arrived. Its body may still be on its way. */
 export interface ConnectionResponse {
   readonly code: number;
   readonly retryAfter: string | undefined;
@@ -21,10 +26,14 @@ export interface ConnectionResponse {
   readonly isMonitored: boolean;
 }
 
+/** The callbacks through which a connection reports changes of its state. */
 export interface ConnectionListener {
-  /** The connection accepts no more requests. `isOrderly`: the server asked for a new connection. */
+  /**
+   * Called when the connection accepts no more requests. `isOrderly` is true if the server has
+   * asked for a new connection with GOAWAY, and false if the connection was lost.
+   */
   onEnd(isOrderly: boolean): void;
-  /** `needsPings` has changed. */
+  /** Called when the connection's `needsPings` has changed. */
   onActivity(): void;
 }
 
@@ -44,18 +53,24 @@ export interface Connection {
    */
   readonly received: number;
   readonly isClosed: boolean;
-  /** Resolves when the response begins. */
+  /** Sends a request, and resolves when the response's headers arrive. */
   send(request: ConnectionRequest): Promise<ConnectionResponse>;
-  /** Resolves when the server answers. Has no timeout. */
+  /** Pings the server, and resolves when it answers. There is no timeout. */
   ping(): Promise<void>;
   /** Ends all requests, and sends nothing more. */
   close(): void;
 }
 
-/** The connection ended before the response began. The server may have acted on the request. */
+/**
+ * An error for a request whose connection ended before the response began. The server may have
+ * acted on the request.
+ */
 export class StaleConnection extends Error {}
 
-/** The server didn't act on the request, so even a POST is safe to repeat. RFC 9113 §8.7. */
+/**
+ * An error for a request that the server didn't act on, so that even a POST is safe to repeat. RFC
+ * 9113 §8.7.
+ */
 export class RefusedStream extends StaleConnection {}
 
 /** The path on the server, which may have a prefix, as behind Rancher's proxy. */

@@ -7,6 +7,7 @@ import { Http1ConnectionPool } from "./http1-connection-pool.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import { addressOf, type DialTarget } from "./target.ts";
 
+/** How the caller of `dial` aborts the attempt, and learns of its progress. */
 export interface DialOptions {
   /** Ends the attempt. Has no effect on the connection afterwards. */
   readonly signal: AbortSignal;
@@ -15,7 +16,8 @@ export interface DialOptions {
 }
 
 /**
- * One attempt, without a timeout.
+ * Connects to the API server, without a timeout. If the certificate's signature is rejected, tries
+ * each CA that has the same name as another one.
  *
  * @throws Error when the connection is refused, or the certificate isn't trusted
  */

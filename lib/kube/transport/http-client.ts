@@ -25,16 +25,18 @@ import {
 } from "./http-transport.ts";
 import { RequestLimiter } from "./request-limiter.ts";
 
+/** Which kubeconfig file and context to use. Both have kubectl's defaults. */
 export interface KubeConfigSource {
   readonly file?: string | undefined;
   readonly context?: string | undefined;
 }
 
+/** The server, credentials, and limits of an API client. */
 export interface KubeClientOptions extends HttpTransportOptions {
   readonly random?: Random;
-  /** For everything but watches; 10,000 by default. */
+  /** Timeout of a request, and of the start of a watch. 10,000 ms by default. */
   readonly requestTimeoutMs?: number;
-  /** Requests in flight at once, watches not counted; 16 by default. */
+  /** The maximum number of concurrent requests, without watches. 16 by default. */
   readonly maxInFlight?: number;
   /**
    * Without HTTP/2, a watch that is idle for this time is closed; 150,000 by default. Most API
@@ -43,6 +45,7 @@ export interface KubeClientOptions extends HttpTransportOptions {
   readonly watchIdleMs?: number;
 }
 
+/** A `KubeClient` that talks to a real API server, and owns its connections. */
 export interface HttpClient extends KubeClient {
   /**
    * Closes all connections; data that they have yet to deliver is lost. All calls then reject, also
@@ -69,8 +72,8 @@ const PAGE_SIZE = 500;
 const RETRY_TIMEOUT_FACTOR = 6;
 
 /**
- * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this
- * order.
+ * Loads the kubeconfig from `file`, or else from KUBECONFIG, ~/.kube/config, or the pod's service
+ * account, in this order.
  *
  * @throws Error when a file is unreadable, or doesn't contain the context
  */
@@ -172,7 +175,7 @@ class HttpKubeClient implements HttpClient {
         continue;
       }
       const page = this.#parse<ListResponse>(text);
-      // The cast is safe: the list holds objects of type T, and `transform` preserves their type.
+      // The cast is safe: the list has objects of type T, and `transform` preserves their type.
       for (const object of page.items ?? []) items.push(transform(object) as T);
       next = page.metadata?.continue || undefined;
       if (next === undefined) {
@@ -224,8 +227,8 @@ class HttpKubeClient implements HttpClient {
     } catch (error) {
       // The caller ended the watch: that isn't a failure.
       if (signal.aborted) return;
-      // An event that can't be read now can't be read later either: 500 makes an informer list
-      // again, as an ERROR event does.
+      // Resuming the watch would only bring the same unreadable event again. Code 500 makes an
+      // informer list instead, as an ERROR event does.
       if (error instanceof RangeError || error instanceof SyntaxError) {
         throw new KubeError({
           code: 500,
@@ -325,7 +328,7 @@ class HttpKubeClient implements HttpClient {
 
   #parse<R>(text: string): R {
     try {
-      // The API server responds with the requested object or list.
+      // The cast is safe, because the API server responds with the requested object or list.
       return JSON.parse(text) as R;
     } catch (error) {
       throw toKubeError(error, this.#transport.server);

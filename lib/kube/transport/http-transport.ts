@@ -29,9 +29,13 @@ const CREDENTIALS_MS = 60_000;
  * MiB, and JSON writes characters such as "<" as six bytes, so that one object has up to 9 MiB.
  */
 export const MAX_RESPONSE_LENGTH = 16 * 1024 * 1024;
-/** Most HTTP/2 connections, if the server allows few streams on each. Further requests queue. */
+/**
+ * The maximum number of HTTP/2 connections. More than one is opened only if the server's limit of
+ * streams is reached. When all are full, further requests queue.
+ */
 const MAX_CONNECTIONS = 16;
 
+/** A request to the API server with its timeout. */
 export interface HttpRequest extends ConnectionRequest {
   /**
    * Timeout for the whole response, or for the beginning of a stream. Stalls of this process
@@ -40,6 +44,7 @@ export interface HttpRequest extends ConnectionRequest {
   readonly timeoutMs: number;
 }
 
+/** A response of the API server whose body can be read as a stream. */
 export interface HttpResponse extends ConnectionResponse {
   /**
    * Why the response has ended, if the client itself gave up the connection. Otherwise
@@ -50,19 +55,24 @@ export interface HttpResponse extends ConnectionResponse {
   interruption(options?: ErrorOptions): KubeError | undefined;
 }
 
+/** The server and credentials of an `HttpTransport`, and how it monitors its connections. */
 export interface HttpTransportOptions {
   /** The server's address and the credentials: `loadKubeConfig()`. */
   readonly kubeConfig: KubeConfig;
-  /** e.g. "herald-controller/0.1.0". */
+  /** The User-Agent header, such as "herald-controller/0.1.0". */
   readonly userAgent: string;
   readonly clock: Clock;
-  /** Gets the messages about an API server that isn't ready. */
+  /** The log for messages about an API server that isn't ready. */
   readonly log?: Logger;
   /** Time between two pings while a request or watch is open; 5,000 by default. */
   readonly pingIntervalMs?: number;
 }
 
-/** A server and its credentials. Requests reject with a KubeError, also for a status of 300+. */
+/**
+ * Sends requests to one API server, like Go's `http.Transport`. It adds the credentials, applies
+ * timeouts, and picks a connection. Requests reject with a KubeError, also for a status of 300 or
+ * more.
+ */
 export class HttpTransport {
   readonly #options: HttpTransportOptions;
   readonly #managers: ConnectionManager[] = [];
@@ -98,7 +108,7 @@ export class HttpTransport {
     );
   }
 
-  /** Replaces the connections unless they answer a ping at once. */
+  /** Pings the server on each connection, and replaces those that don't answer at once. */
   checkNow(): void {
     for (const manager of this.#managers) manager.checkNow();
   }
@@ -182,7 +192,11 @@ export class HttpTransport {
     }
   }
 
-  /** @throws Error when the client is closed */
+  /**
+   * The manager of the connection with this index. It's created at its first use.
+   *
+   * @throws Error when the client is closed
+   */
   #manager(index: number): ConnectionManager {
     const target = this.#loaded?.target;
     if (this.#isClosed || target === undefined) throw new Error("the client is closed");
@@ -230,7 +244,7 @@ export class HttpTransport {
   }
 }
 
-/** Makes a second attempt after an error of this class. */
+/** Runs `attempt`, and runs it once more if it fails with an error of the class `repeatable`. */
 function repeatIf<R>(repeatable: typeof StaleConnection, attempt: () => Promise<R>): Promise<R> {
   return attempt().catch((error: unknown) => {
     if (error instanceof repeatable) return attempt();
@@ -238,7 +252,10 @@ function repeatIf<R>(repeatable: typeof StaleConnection, attempt: () => Promise<
   });
 }
 
-/** Uses events, because an async iterator adds noticeably to the cost of a small request. */
+/**
+ * Reads the whole body as text. It uses events, because an async iterator adds noticeably to the
+ * cost of a small request.
+ */
 function readText({ body }: ConnectionResponse): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";
@@ -255,7 +272,10 @@ function readText({ body }: ConnectionResponse): Promise<string> {
   });
 }
 
-/** Converts an error response. `text` is a Status object, or for example a proxy's page. */
+/**
+ * Converts an HTTP response with an error status to a KubeError. `text` is the body: a Status
+ * object, or for example a proxy's error page.
+ */
 export function statusError(response: {
   readonly code: number;
   readonly text: string;

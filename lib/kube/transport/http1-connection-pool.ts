@@ -16,12 +16,13 @@ import { addressOf, type DialTarget } from "./target.ts";
 /** After this idle time the kernel checks whether the other end is alive (milliseconds). */
 const TCP_KEEP_ALIVE_MS = 15_000;
 
+/** A pool of HTTP/1.1 connections that acts as one `Connection`. */
 export class Http1ConnectionPool implements Connection {
   listener: ConnectionListener | undefined;
   readonly hasRoom = true;
   /**
-   * Each watch has its own connection, so a ping on another connection says little about the
-   * watch.
+   * Always false: each watch has its own TCP connection, so a ping on another one says little about
+   * the watch.
    */
   readonly needsPings = false;
   readonly received = 0;
@@ -74,7 +75,7 @@ export class Http1ConnectionPool implements Connection {
     });
   }
 
-  /** HTTP/1.1 has no ping, so this sends the cheapest request. */
+  /** Checks that the server answers. HTTP/1.1 has no ping, so this sends the cheapest request. */
   async ping(): Promise<void> {
     const request = { method: "GET", path: "/version", headers: this.#target.headers() } as const;
     const { code, body } = await this.send(request).catch((error: unknown) => {
@@ -90,7 +91,7 @@ export class Http1ConnectionPool implements Connection {
     this.isClosed = true;
     this.#unused?.destroy();
     for (const request of this.#requests) request.destroy();
-    // Connections share a proxy's agent, which keeps no idle connections.
+    // Leave a proxy's agent alone: all pools share it, and it keeps no idle connections.
     if (this.#agent !== this.#target.proxyAgent) this.#agent.destroy();
   }
 

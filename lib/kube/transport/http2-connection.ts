@@ -13,14 +13,15 @@ import {
 } from "./connection.ts";
 
 /**
- * Flow control windows (bytes). One large list can't fill the connection's window, so watches and
- * pings wait for at most one stream's window.
+ * The flow control window of a stream (bytes). The connection's window is larger, so that one large
+ * list can't fill it, and watches and pings wait for at most one stream's window.
  */
 const STREAM_WINDOW = 512 * 1024;
 const CONNECTION_WINDOW = 8 * STREAM_WINDOW;
 /** Node.js refuses streams while its buffers exceed this size (megabytes). */
 const MAX_SESSION_MB = 64;
 
+/** A `Connection` that sends all requests and pings over one HTTP/2 session. */
 export class Http2Connection implements Connection {
   listener: ConnectionListener | undefined;
   readonly #server: URL;
@@ -30,7 +31,10 @@ export class Http2Connection implements Connection {
   readonly #watches = new Set<ClientHttp2Stream>();
   #streams = 0;
 
-  /** Resolves when the server has sent its settings, which include the limit of streams. */
+  /**
+   * Starts HTTP/2 on a connected socket. Resolves when the server has sent its settings, which
+   * include the limit of streams.
+   */
   static async open(server: URL, socket: Socket, signal: AbortSignal): Promise<Http2Connection> {
     const connection = new Http2Connection(server, socket);
     const session = connection.#session;

@@ -14,7 +14,10 @@ import { nodes } from "../objects.ts";
 import { createKubeClient, type HttpClient } from "./http-client.ts";
 import { Http2Connection } from "./http2-connection.ts";
 
-/** Without key identifiers, as in clusters that are older than Go 1.15. */
+/**
+ * A shell script that creates the tests' certificates. They have no key identifiers, as in clusters
+ * that were set up before Go 1.15.
+ */
 const CERTIFICATES = `
   printf '[req]\\ndistinguished_name=none\\n[none]\\n' >empty.cnf
   CA='basicConstraints=critical,CA:TRUE'
@@ -52,7 +55,10 @@ interface Http2Fixture {
   readonly requests: string[];
 }
 
-/** Watches stay open. Other requests get an empty object, unless `onRequest` handles them. */
+/**
+ * Starts an HTTP/2 server, and creates a client for it. Watches stay open. Other requests get an
+ * empty object, unless `onRequest` handles them.
+ */
 async function connect(
   options: {
     ca?: string;
@@ -100,7 +106,7 @@ function answer(stream: ServerHttp2Stream): void {
   stream.end("{}");
 }
 
-/** Resolves when the watch is open. `ended` gives its error. */
+/** Starts a watch, and resolves when it's open. `ended` resolves with the error that ends it. */
 async function watch(client: HttpClient): Promise<{ ended: Promise<unknown> }> {
   const opened = Promise.withResolvers<void>();
   const { signal } = new AbortController();

@@ -51,7 +51,7 @@ async function connect(
   return client;
 }
 
-test("an informer follows the Services of all users while one of them has 9 MiB", async () => {
+test("an informer caches the Services of all users while one of them has 9 MiB", async () => {
   const client = await connect((query, response) => {
     if (query.get("watch") === null) {
       response.end(`{"metadata":{"resourceVersion":"10"},"items":[]}`);

@@ -13,14 +13,21 @@ import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 const POLL_MS = 45_000;
 /** Shortest time between two checks, however many requests fail (milliseconds). */
 const SHORTEST_MS = 3_000;
-/** While no server is ready, a pause is this share of the time so far. */
+/**
+ * While no server is ready, the pause between two checks is this share of the time for which that
+ * has been so.
+ */
 const BACKOFF_SHARE = 1 / 4;
 /** Time for one server to answer (milliseconds). An API server gives etcd 2 s. */
 const TIMEOUT_MS = 5_000;
-/** With these, a server or a proxy only declines to tell. A 401 can mean that etcd is lost. */
+/**
+ * The statuses of `/readyz` that say nothing about readiness, because a server or a proxy only
+ * refuses the request. 401 isn't among them, because it can mean that the server has lost etcd.
+ */
 const INCONCLUSIVE: ReadonlySet<number | undefined> = new Set([403, 404, 429]);
 const READY = 200;
 
+/** What a `ReadinessCheck` needs to send its request, and to dial another server. */
 export interface ReadinessCheckOptions {
   readonly clock: Clock;
   readonly log?: Logger | undefined;
@@ -29,7 +36,10 @@ export interface ReadinessCheckOptions {
   readonly headers: () => Readonly<Record<string, string>>;
 }
 
-/** Checks the server behind one connection. The manager's pings drive it, so it has no timer. */
+/**
+ * Checks `/readyz` of the API server behind one connection. It has no timer: the connection manager
+ * calls `runIfDue` whenever the server has answered a ping.
+ */
 export class ReadinessCheck {
   readonly #options: ReadinessCheckOptions;
   readonly #connection: Connection;
@@ -51,7 +61,10 @@ export class ReadinessCheck {
     this.#isCheckRequested = true;
   }
 
-  /** Checks if it's time. `replace` gets a connection to a ready server, if this one isn't ready. */
+  /**
+   * Starts a check if one is due. If this server isn't ready and a new connection reaches one that
+   * is, `replace` is called with that connection.
+   */
   runIfDue(replace: (connection: Connection) => void): void {
     const isDue = this.#options.clock.now() >= this.#checkedAt + this.#pauseMs;
     // Without room for a stream, the request would time out in the queue.
@@ -118,7 +131,7 @@ export class ReadinessCheck {
     });
   }
 
-  /** Undefined if the work fails or times out. */
+  /** Runs `work` with a timeout. Returns undefined if it fails or times out. */
   async #inTime<R>(work: (signal: AbortSignal) => Promise<R>): Promise<R | undefined> {
     if (this.#state === "stopped") return undefined;
     const attempt = new AbortController();

@@ -1,6 +1,9 @@
 import type { Clock, Timer } from "../../runtime/clock.ts";
 
-/** The event loop gets at least this many turns before the timer fires. */
+/**
+ * The number of steps of a timer. The event loop runs at least this many iterations before the
+ * timer fires.
+ */
 const STEPS = 10;
 
 /**

@@ -9,7 +9,7 @@ import { readTextFileIfPresent } from "../../runtime/files.ts";
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** All that a new connection needs. */
+/** All that a new connection to the API server needs: its URL, the TLS settings, and the proxy. */
 export interface DialTarget {
   readonly server: URL;
   readonly tls: {
@@ -19,25 +19,34 @@ export interface DialTarget {
     readonly checkServerIdentity?: typeof checkServerIdentity;
   };
   /**
-   * One context for each CA that shares its name with another one of the bundle, as during a
-   * rotation. Without key identifiers, OpenSSL tries only one of them. Go tries all.
+   * One TLS context for each CA that shares its name with another one of the bundle, as during a
+   * rotation. Without key identifiers, OpenSSL tries only one CA of a name, so a dial that fails is
+   * repeated with each of these contexts. Go's TLS client tries all of them too.
    */
   readonly sameNameCas: readonly SecureContext[];
-  /** Present if the kubeconfig has a proxy. */
+  /** The agent that connects through the kubeconfig's proxy. Absent without a proxy. */
   readonly proxyAgent?: http.Agent;
   /** The current headers of every request. */
   headers(): Readonly<Record<string, string>>;
 }
 
+/** What a kubeconfig gives at one moment. Tokens and certificates can change later. */
 export interface Credentials {
   /** The headers of every request, with the token. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Changes with the server or the certificates. Connections must then be replaced. */
+  /**
+   * A text that changes whenever the server or the certificates do. Connections must then be
+   * replaced.
+   */
   readonly fingerprint: string;
   createTarget(headers: DialTarget["headers"]): DialTarget;
 }
 
-/** @throws Error when a file is missing, or a login fails */
+/**
+ * Reads the current token and certificates of a kubeconfig, and runs its exec plugin if needed.
+ *
+ * @throws Error when a file is missing, or a login fails
+ */
 export async function loadCredentials(
   kubeConfig: KubeConfig,
   userAgent: string,
@@ -78,7 +87,8 @@ function tlsOf(
   applied: https.RequestOptions,
 ): Pick<DialTarget, "tls" | "sameNameCas"> {
   const { ca, cert, key, servername = addressOf(server).host } = applied;
-  // Go trusts each certificate of the bundle. OpenSSL would ask for the root of an intermediate.
+  // Trust each certificate of the bundle, as Go clients such as kubectl do. By default, OpenSSL
+  // would also require the root of an intermediate CA.
   const trusting = (trusted: typeof ca): SecureContext =>
     createSecureContext({ ca: trusted, cert, key, allowPartialTrustChain: true });
   return {
@@ -91,7 +101,10 @@ function tlsOf(
   };
 }
 
-/** The name that the certificate must have. SNI can't carry an IP address (RFC 6066 §3). */
+/**
+ * The TLS options that check the certificate for this host name or IP address. An IP address needs
+ * a check of its own, because SNI can't carry one (RFC 6066 §3).
+ */
 function namesOf(name: string): Pick<DialTarget["tls"], "servername" | "checkServerIdentity"> {
   if (isIP(name) === 0) return { servername: name };
   return {
