@@ -11,13 +11,13 @@ const PLAIN = { interfaceScore: 1, score: 0, isReady: true, isLeader: false };
  */
 function first(a: Partial<Priority>, b: Partial<Priority>, isSticky = true): string | undefined {
   const options = { isSticky, rankOf: (node: string) => node.charCodeAt(0) };
-  const standings = [
+  const priorities = [
     { ...PLAIN, ...b, node: "b" },
     { ...PLAIN, ...a, node: "a" },
   ];
   const compare = (x: Priority, y: Priority): number => comparePriorities(x, y, options);
-  expect(standings.toReversed().sort(compare)).toEqual(standings.toSorted(compare));
-  return standings.sort(compare)[0]?.node;
+  expect(priorities.toReversed().sort(compare)).toEqual(priorities.toSorted(compare));
+  return priorities.sort(compare)[0]?.node;
 }
 
 test.each<[string, Partial<Priority>, Partial<Priority>]>([

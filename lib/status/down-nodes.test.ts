@@ -19,7 +19,7 @@ function statusesOf(reports: readonly string[]): Parameters<typeof reportsOf>[0]
 }
 
 /** The nodes that are down, and then in capitals those that are unreachable. */
-function verdicts(ready: string, reports: readonly Report[]): string {
+function resultOf(ready: string, reports: readonly Report[]): string {
   const down = [...downNodesOf(reports, new Set(ready)).keys()].toSorted();
   const unreachable = [...unreachableNodesOf(reports, new Set(ready))].toSorted();
   return down.join("") + unreachable.join("").toUpperCase();
@@ -51,15 +51,15 @@ describe("the vote on which nodes are down", () => {
     ["a node fails beside one at another site", "abc", ["a:C", "b:aC", "c:AB"], "aC"],
     ["one reporter has restarted", "abc", ["a:c", "b:C"], "c"],
   ])("%s", (_, ready, reports, expected) => {
-    expect(verdicts(ready, reportsOf(statusesOf(reports), []))).toBe(expected);
+    expect(resultOf(ready, reportsOf(statusesOf(reports), []))).toBe(expected);
   });
 
   test("calls a node unreachable if its kubelet was alive during all present reports", () => {
     const statuses = statusesOf(["a:c", "b:c"]);
     const [first, second] = ["a", "b"].map((reporter) => ({ node: "c", reporter, since }));
     expect.assert(first && second);
-    expect(verdicts("abc", reportsOf(statuses, [first, second]))).toBe("C");
+    expect(resultOf("abc", reportsOf(statuses, [first, second]))).toBe("C");
     const earlier = { ...second, since: "2025-01-01T00:00:00Z" };
-    expect(verdicts("abc", reportsOf(statuses, [first, earlier]))).toBe("c");
+    expect(resultOf("abc", reportsOf(statuses, [first, earlier]))).toBe("c");
   });
 });
