@@ -107,8 +107,9 @@ export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
     const others = [...valid.values()];
     let used: T | undefined;
     if (value !== undefined) used = resolveConflicts(value, errors, others);
-    if (before !== undefined)
+    if (before !== undefined) {
       used ??= resolveConflicts(before, new FieldErrors({ kind, name }), others);
+    }
     used ??= fallback?.(name, value, others);
     if (used !== undefined) valid.set(name, used);
   }

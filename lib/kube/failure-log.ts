@@ -19,8 +19,9 @@ const logsWithFailures = new Set<FailureLog>();
 /** How many keys keep failing in the work queues of this process, by the name of the queue. */
 export function failingKeys(): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  for (const { queue, size } of logsWithFailures)
+  for (const { queue, size } of logsWithFailures) {
     counts.set(queue, (counts.get(queue) ?? 0) + size);
+  }
   return counts;
 }
 

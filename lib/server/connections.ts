@@ -208,8 +208,9 @@ export class HttpService {
   }
 
   async #answer(request: IncomingMessage, done: Promise<void>): Promise<HttpResponse> {
-    if (this.#working >= this.#limits.connections)
+    if (this.#working >= this.#limits.connections) {
       return textResponse(503, "too many requests at once\n");
+    }
     this.#working++;
     return this.#options.answer(request, done).finally(() => this.#working--);
   }

@@ -45,7 +45,7 @@ const BUSY_REDIAL_MS = 5_000;
  * - A failed TLS handshake, as with an expired certificate, is expensive for the server, and isn't
  *   fixed soon. Without a backoff, it caused 20 handshakes a second. The pause reaches 15 s after a
  *   minute.
- * - Any other failure, such as a refusal, costs the server next to nothing, and its return should be
+ * - Any other failure, such as a refusal, costs the server next to nothing, and its return must be
  *   noticed at once. The pause reaches 0.5 s only after two minutes.
  */
 const AFTER_FAILURE = {

@@ -128,8 +128,9 @@ export class HttpTransport {
     try {
       return await this.#exchange(request, read);
     } catch (error) {
-      if (isOutage(error))
+      if (isOutage(error)) {
         for (const manager of this.#managers) manager.usable?.readiness.checkSoon();
+      }
       // After a 401, reload the credentials: the token may have been rotated.
       if (!isUnauthorized(error)) throw error;
       this.#reloadAt = undefined;
