@@ -38,7 +38,10 @@ import { lineWrappingStream } from "./output/help.ts";
 import { note, renderFor } from "./output/print.ts";
 import { escapeUnprintable } from "./output/render.ts";
 
-/** Cobra's ShellCompDirective: whether the shell proposes file names. */
+/**
+ * The values of Cobra's ShellCompDirective, with which a completion tells kubectl whether the shell
+ * should propose file names.
+ */
 const DIRECTIVE = { files: 0, noFiles: 4 } as const;
 const FILE_FLAGS = new Set(["-f", "--filename", "--kubeconfig"]);
 
@@ -100,7 +103,10 @@ function applicationFor(context: CliContext): Application<CliContext> {
   });
 }
 
-/** Explains the mistakes for which the parser's own message would mislead. */
+/**
+ * Explains the mistakes in a command line for which the parser's own message would mislead.
+ * Undefined if there is none.
+ */
 function describeMistake(inputs: readonly string[]): string | undefined {
   const unknown = describeUnknownFlag(inputs, routes);
   if (unknown !== undefined) return `${unknown} ${SEE_USAGE}`;
@@ -113,7 +119,7 @@ function describeMistake(inputs: readonly string[]): string | undefined {
   );
 }
 
-/** Runs a command, and sets the exit code. */
+/** Runs the command that the command-line arguments name, and sets the exit code. */
 export async function runCommand(words: readonly string[], context: CliContext): Promise<void> {
   const { stdout, stderr } = context.process;
   const library: CliContext["process"] = {
@@ -131,8 +137,8 @@ export async function runCommand(words: readonly string[], context: CliContext):
     process: library,
     forCommand: () => context,
   });
-  // Stricli has its own exit codes for an unknown command or flag, and for an exception. Replace
-  // them with the documented one.
+  // Stricli, the command-line library, has its own exit codes for an unknown command or flag, and
+  // for an exception. Replace them with the documented one.
   if ((library.exitCode ?? 0) !== 0) context.process.exitCode = COULD_NOT_FIND_OUT;
   context.process.exitCode ??= 0;
 }

@@ -7,34 +7,40 @@ import { FakeClock } from "../lib/runtime/clock-fake.ts";
 import { runCommand } from "./application.ts";
 import type { CliContext } from "./context.ts";
 
+/** The exit code of a command, and what it has written to standard output and standard error. */
 export interface Result {
   readonly code: unknown;
   readonly out: string;
   readonly err: string;
 }
 
+/** How the fake surroundings of a command behave: the API server, the user, and the terminal. */
 export interface FakeOptions {
   readonly client?: FakeKubeClient;
   /** The user's answer to a prompt. Without one, there is no terminal. */
   readonly answer?: string;
-  /** What kubectl prints. */
+  /** Returns what kubectl prints for these arguments. Without it, kubectl isn't installed. */
   readonly kubectl?: (args: readonly string[]) => string;
-  /** Gets the archives that the command saves, by path. */
+  /** The fake puts each archive that the command saves into this map, by path. */
   readonly archives?: Map<string, ReadonlyMap<string, string>>;
-  /** Called every 100 ms of the command's time. */
+  /** Called every 100 ms of fake time while the command runs, to let a test change the cluster. */
   readonly meanwhile?: (client: FakeKubeClient) => void;
-  /** Standard output and standard error are a terminal with colors, of this width. */
+  /** If set, standard output and standard error are a terminal with colors, of this width. */
   readonly columns?: number;
-  /** Gets each text of the spinner, and undefined when it ends. */
+  /** The fake appends each text of the spinner to this list, and undefined when it stops. */
   readonly progress?: (string | undefined)[];
-  /** Abort it to press Ctrl+C. */
+  /** Aborting this signal acts like a user who presses Ctrl+C. */
   readonly interrupt?: AbortSignal;
+  /** The entry point to call instead of `runCommand`, such as the one for shell completion. */
   readonly act?: typeof runCommand;
 }
 
 const STEP_MS = 100;
 
-/** Runs `kubectl herald ...words` against a cluster with these objects. */
+/**
+ * Runs `kubectl herald` with the arguments in `words`, against a healthy fake cluster in which the
+ * lists of `changes` replace the default ones.
+ */
 export async function herald(
   words: string,
   changes: Partial<Snapshot> = {},

@@ -3,32 +3,42 @@ import type { CommandContext, StricliProcess } from "@stricli/core";
 import type { KubeClient } from "../lib/kube/client.ts";
 import type { Clock } from "../lib/runtime/clock.ts";
 
+/** A client for the cluster of one kubeconfig context. */
 export interface Connection {
   readonly client: KubeClient;
   /** The namespace of the kubeconfig's context. */
   readonly namespace: string;
-  /** The name of the context. */
+  /** The name of the kubeconfig's context, which serves as the cluster's name. */
   readonly cluster: string;
 }
 
+/** The values of the flags --kubeconfig and --context, which choose the cluster. */
 export interface ConnectionFlags {
   readonly kubeconfig?: string | undefined;
   readonly context?: string | undefined;
 }
 
-/** The files that the browser loads. scripts/build-plugin.ts makes them from cli/page/browser/. */
+/**
+ * The JavaScript and the CSS of the live page. scripts/build-plugin.ts makes them from
+ * cli/page/browser/.
+ */
 export interface PageFiles {
   readonly script: string;
   readonly style: string;
 }
 
-/** Only a terminal has `columns` and `getColorDepth`. */
+/** Standard output or standard error. Only a terminal has `columns` and `getColorDepth`. */
 export type Stream = StricliProcess["stdout"] & { readonly columns?: number };
 
+/** A command's access to the outside world: the terminal, the clock, the cluster, and files. */
 export interface CliContext extends CommandContext {
   readonly process: StricliProcess & { readonly stdout: Stream; readonly stderr: Stream };
   readonly clock: Clock;
-  /** @throws Error when the kubeconfig can't be used */
+  /**
+   * Loads the kubeconfig, and creates a client for its cluster.
+   *
+   * @throws Error when the kubeconfig can't be used
+   */
   readonly connect: (flags: ConnectionFlags) => Connection;
   /**
    * Runs kubectl, and returns its output.
@@ -55,13 +65,20 @@ export interface CliContext extends CommandContext {
    * `work` can undo its changes. A second signal ends the process.
    */
   readonly catchInterrupt: <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
-  /** The live page. Only the bundled program has it. */
+  /** The files of the live page. Undefined if the plugin runs from its sources, not as a bundle. */
   readonly page?: PageFiles | undefined;
 }
 
-/** Exit codes for scripts, in addition to 0. */
+/** The exit code of a command that has found a problem, or couldn't make the requested change. */
 export const PROBLEMS_FOUND = 1;
+/**
+ * The exit code of a command without a result, for example because of a wrong flag, a cluster that
+ * can't be read, or an inconclusive test.
+ */
 export const COULD_NOT_FIND_OUT = 2;
 
-/** An error that the user can do something about. Its message is all that they need. */
+/**
+ * An error that the user can do something about. The plugin prints only its message, without a
+ * stack trace.
+ */
 export class CliError extends Error {}

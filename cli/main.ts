@@ -1,4 +1,7 @@
-/** `kubectl herald COMMAND`, for an administrator's own machine. */
+/**
+ * The entry point of the kubectl plugin `kubectl herald`, which runs on an administrator's own
+ * machine.
+ */
 import yoctoSpinner from "yocto-spinner";
 import { messageOf } from "../lib/error-message.ts";
 import { createKubeClient } from "../lib/kube/transport/http-client.ts";
@@ -27,7 +30,7 @@ const KUBECTL_TIMEOUT_MS = 30_000;
 // The spinner's own signal handlers would end the process before a command has undone its changes.
 const spinner = yoctoSpinner({ handleSignals: false });
 let listening: Promise<void> | undefined;
-/** Set during `catchInterrupt`. */
+/** While `catchInterrupt` runs a piece of work, the controller that a signal aborts. */
 let interrupt: AbortController | undefined;
 
 // `process` needs a cast, because Node and Stricli declare `exitCode` with different types.

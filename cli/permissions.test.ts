@@ -1,4 +1,4 @@
-/** The plugin works for a user who has exactly the permissions that its guide lists. */
+/** Tests that the plugin works for a user with exactly the RBAC permissions in its guide. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -27,7 +27,10 @@ interface Request {
   readonly subresource?: string | undefined;
 }
 
-/** A row applies to all commands, unless its first cell names some after its verb. */
+/**
+ * Whether the guide's table of permissions allows this request for this command. A row applies to
+ * all commands, unless its first cell names some after its verb.
+ */
 function isAllowed(command: string, own: string, request: Request): boolean {
   const { verb, type, namespace, subresource } = request;
   const group = type.group === "" ? "" : `.${type.group}`;
@@ -88,7 +91,7 @@ test.each([
 ])("%s works with the permission to patch", async (words, leader) => {
   const client = restricted(words.split(" ")[0] ?? "");
   const hasPatched = (): boolean => client.calls.some(({ verb }) => verb === "patch");
-  // As the speakers would.
+  // After the command's patch, update the ServiceL2Status as the speakers would.
   const meanwhile = (): void => {
     if (hasPatched()) client.put(serviceL2Statuses, l2Status("web", leader));
   };

@@ -6,11 +6,17 @@ import type { Pod } from "../../lib/kube/objects.ts";
 import { isReady, heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { fieldsOf, numberOf } from "../../lib/status/parse-statuses.ts";
 
-/** Most pods whose logs are read. In a large cluster, the speakers log nearly the same. */
+/**
+ * The maximum number of pods whose logs are read. In a large cluster, the speakers log nearly the
+ * same, so more logs would mostly add time and size.
+ */
 const MAX_PODS = 20;
 const MAX_LINES = 5000;
 const MAX_BYTES = 2 * 1024 * 1024;
-/** Number of logs that are read at once. One on a node that is down takes until its timeout. */
+/**
+ * The number of logs that are read in parallel. Reading the log of a pod on a down node takes until
+ * kubectl's timeout, so reading them one after another could take minutes.
+ */
 const AT_ONCE = 5;
 
 /**
@@ -25,18 +31,22 @@ type Kubectl = (
 
 /** A part of a bundle that couldn't be read. */
 export interface UnreadFile {
-  /** The file that it would have in the archive. */
+  /** The path that the file would have in the archive. */
   readonly path: string;
   readonly reason: string;
 }
 
+/** The logs that were read, and those that couldn't be read. */
 export interface HeraldLogs {
-  /** By path in the archive. */
+  /** The text of each log, by its path in the archive. */
   readonly logs: ReadonlyMap<string, string>;
   readonly unread: readonly UnreadFile[];
 }
 
-/** Reads the logs of controllers first, then of speakers that aren't ready, then of the others. */
+/**
+ * Reads the logs of Herald's pods with kubectl. If there are too many pods, the controllers come
+ * first, then the speakers that aren't ready, and then the other speakers.
+ */
 export async function heraldLogs(snapshot: Snapshot, kubectl: Kubectl): Promise<HeraldLogs> {
   const logs = new Map<string, string>();
   const unread: UnreadFile[] = [];

@@ -22,9 +22,16 @@ import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 const REMOVED = "(removed)";
 /** The containers of Herald's pods that run Herald. */
 const OWN_CONTAINERS = new Set(["controller", "speaker"]);
-/** Usual names of the chart's workloads, and of their ReplicaSets and pods, even deleted ones. */
+/**
+ * Matches the usual names of the chart's workloads, and of their ReplicaSets and pods. It finds the
+ * events of pods that were deleted, and so aren't in the snapshot.
+ */
 const OWN_WORKLOADS = /(^|-)herald-(controller|speaker)(-|$)/;
 
+/**
+ * Returns a copy of the snapshot without secrets, and without the objects that don't concern
+ * Herald.
+ */
 export function shareableSnapshot(snapshot: Snapshot): Snapshot {
   const services = withAliasesForSharingKeys(
     snapshot.services
@@ -69,7 +76,10 @@ function withStrippedMetadata<T extends KubeObject>(object: T): T {
   return { ...object, metadata: stripMetadata(object.metadata) };
 }
 
-/** Whoever knows a sharing key can put a Service on that IP. Equal keys get the same alias. */
+/**
+ * Replaces the values of the annotation allow-shared-ip with aliases such as "key-1", because
+ * whoever knows such a sharing key can put a Service on that IP. Equal keys get the same alias.
+ */
 function withAliasesForSharingKeys(services: readonly Service[]): Service[] {
   // An empty key means that the Service doesn't share, so it stays empty.
   const aliases = new Map([["", ""]]);

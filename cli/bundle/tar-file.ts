@@ -4,7 +4,8 @@ import { gzipSync } from "node:zlib";
 import { packTar } from "modern-tar";
 
 /**
- * Writes a new .tar.gz file that only its owner can read. The keys are paths.
+ * Writes a new .tar.gz file that only its owner can read. `files` has the text of each file by its
+ * path in the archive.
  *
  * @throws Error when the file exists or can't be written
  */

@@ -19,6 +19,7 @@ import { renderFor } from "../output/print.ts";
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
 
+/** A request to move the VIPs of some Services to the node `to`. */
 export interface HandOverRequest {
   /** "namespace/name" of all Services that move together. */
   readonly services: readonly string[];
@@ -27,15 +28,16 @@ export interface HandOverRequest {
   readonly pins?: boolean;
 }
 
+/** What a handover needs: access to the API server, and the cluster's state before the move. */
 export interface HandOverContext extends Pick<CliContext, "clock" | "catchInterrupt"> {
   readonly client: KubeClient;
   readonly view: ClusterView;
 }
 
 /**
- * Asks the user before something moves.
+ * Shows the planned moves (`what`), and returns whether the user confirms them.
  *
- * @throws CliError without a terminal
+ * @throws CliError if standard input isn't a terminal
  */
 export async function isConfirmed(context: CliContext, what: readonly Block[]): Promise<boolean> {
   const text = renderFor(context, context.process.stderr, what);
@@ -50,8 +52,9 @@ export async function isConfirmed(context: CliContext, what: readonly Block[]): 
 }
 
 /**
- * Hands the addresses over. Returns false if the node doesn't take them in time. Afterwards, each
- * Service has the preferred node that it had before, unless a move with `pins` has worked.
+ * Moves the addresses to the requested node, and waits until that node reports that it leads them.
+ * Returns false if it doesn't in time. Afterwards, each Service has the preferred node that it had
+ * before, unless a move with `pins` has worked.
  *
  * @throws CliError if the user interrupts the handover
  */

@@ -8,12 +8,17 @@ import type { CliContext, ConnectionFlags } from "../context.ts";
 type Tools = Pick<CliContext, "clock" | "kubectl">;
 
 /**
- * Replaces the provider name `oidc` in memory. Under the original name, client-node would use its
- * own authenticator instead of `oidcAuthenticator`.
+ * The name that replaces the auth provider `oidc` in the loaded kubeconfig, but not in its file.
+ * Under the original name, the library @kubernetes/client-node would use its own authenticator
+ * instead of `oidcAuthenticator`.
  */
 const OIDC_PROVIDER = "oidc-through-kubectl";
 
-/** @throws Error when a file is unreadable, or doesn't contain the context */
+/**
+ * Loads the kubeconfig and the context that the flags name, or else those that kubectl would use.
+ *
+ * @throws Error when a file is unreadable, or doesn't contain the context
+ */
 export function loadUserKubeConfig(flags: ConnectionFlags, tools: Tools): KubeConfig {
   const kubeConfig = load(flags);
   // kubectl lets a SOCKS5 proxy resolve the server's name. client-node does so only for socks5h.

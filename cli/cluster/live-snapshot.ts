@@ -13,9 +13,13 @@ import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 
-/** Longest wait for the kinds that clusters with MetalLB's CRDs don't have (milliseconds). */
+/**
+ * The longest time for which `start` waits for the optional kinds. Clusters with MetalLB's CRDs
+ * don't have them, so their informers never sync there, and each start takes this much longer.
+ */
 const OPTIONAL_WITHIN_MS = 1_000;
 
+/** What a `LiveSnapshot` needs to watch a cluster. */
 export interface LiveSnapshotOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -56,7 +60,7 @@ export class LiveSnapshot {
     this.#freshness = new ApiFreshness({ ...common, informers: this.#required(), onChange });
   }
 
-  /** Resolves when all objects are known. */
+  /** Starts the informers, and resolves when they have listed all objects. */
   async start(): Promise<void> {
     for (const informer of this.#informers.values()) informer.start();
     this.#freshness.start();
@@ -99,6 +103,7 @@ export class LiveSnapshot {
     return this.#freshness.fresh;
   }
 
+  /** Returns the objects that the informers have now, without a request to the API server. */
   read(): Snapshot {
     // The cast is safe, because each list has objects of the type that SNAPSHOT_SOURCES names.
     const lists = Object.fromEntries(

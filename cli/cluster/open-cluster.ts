@@ -1,4 +1,4 @@
-/** Connects to the cluster that the flags name, and reads it once or follows it. */
+/** Connects to the cluster that the flags name, and reads it once or watches it. */
 import { type ClusterView, viewOf } from "../../lib/diagnosis/view/cluster-view.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import type { CliContext, Connection } from "../context.ts";
@@ -8,11 +8,14 @@ import { note, withProgress } from "../output/print.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
 import { readSnapshot } from "./read-snapshot.ts";
 
-/** Time between two checks for changes (milliseconds). */
+/**
+ * Time between two checks whether the watched objects have changed. A burst of changes within this
+ * time causes only one new diagnosis.
+ */
 const POLL_MS = 500;
 /**
- * Some findings depend on the time, so a watch yields the state this often even without a
- * change.
+ * The longest time between two diagnoses of a watch, even without a change in the cluster. Some
+ * states become a problem only because they last.
  */
 const REFRESH_MS = 10_000;
 
@@ -22,6 +25,7 @@ const DISCONNECTED = toned(
 );
 const RECONNECTED = "The API server answers again.";
 
+/** A connection to the cluster, with the command's flags and the state that was read first. */
 export interface Cluster extends Connection {
   readonly context: CliContext;
   readonly flags: Omit<ClusterFlags, "output">;
@@ -31,7 +35,12 @@ export interface Cluster extends Connection {
   readonly view: ClusterView;
 }
 
-/** @throws CliError, KubeError */
+/**
+ * Connects to the cluster, finds Herald's namespace, and reads all objects that a diagnosis needs.
+ *
+ * @throws CliError if the kubeconfig can't be used, or Herald isn't found
+ * @throws KubeError if a request to the API server fails
+ */
 export async function openCluster(context: CliContext, flags: Cluster["flags"]): Promise<Cluster> {
   const connection = context.connect(flags);
   const snapshot = await withProgress(context, "Reading the cluster", () =>
@@ -60,7 +69,10 @@ export function namespaceFilterOf({ flags: { namespace }, view }: Cluster): stri
   return namespace === view.snapshot.namespace ? undefined : namespace;
 }
 
-/** Yields the state after each change, and never ends. */
+/**
+ * Watches the cluster, and yields its state at the start and after each change. It never ends by
+ * itself. It tells the user on standard error when the API server stops or starts answering.
+ */
 export async function* watchCluster({
   client,
   context,

@@ -1,6 +1,6 @@
 /**
- * Reads what lies outside a snapshot, for `doctor`, `explain`, and `ui`. Skips what the user has no
- * RBAC permission for.
+ * Reads the objects outside Herald's namespace that can disturb Herald, such as kube-proxy's
+ * configuration, for `doctor`, `explain`, and `ui`. Skips what the user has no RBAC permission for.
  */
 
 import type { Environment } from "../../lib/diagnosis/cluster/environment.ts";
@@ -42,8 +42,10 @@ const CONFIGURATION = [
   communities,
 ];
 
+/** The objects that were read, and the names of the checks that they do and don't allow. */
 export interface EnvironmentRead {
   readonly environment: Environment;
+  /** What was checked, in words for the user, such as "admission webhooks". */
   readonly checked: readonly string[];
   /** What the user isn't allowed to read. */
   readonly forbidden: readonly string[];
@@ -98,7 +100,8 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
     allowed("MetalLB's controller", findMetalLb(client, snapshot.namespace)),
     allowed("k3s's ServiceLB", client.list(daemonSets, { namespace: "kube-system" })),
     allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
-    // Ask again, because a snapshot has an empty list both for a missing CRD and for no objects.
+    // List the SpeakerStatuses again to see whether their CRD exists. A snapshot has an empty list
+    // both for a missing CRD and for no objects.
     client.list(speakerStatuses, { namespace: snapshot.namespace }).then(() => false, isNotFound),
   ]);
   const webhooks = await allowed(

@@ -26,6 +26,7 @@ import { CliError } from "../context.ts";
 const CONTROLLER_STATE_NAME = "controller";
 const CONTROLLER_SELECTOR = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
 
+/** How to reach the cluster, and where to look for Herald in it. */
 export interface SnapshotOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -35,7 +36,11 @@ export interface SnapshotOptions {
   readonly preferredNamespace?: string | undefined;
 }
 
-/** @throws CliError with a message that says what to do */
+/**
+ * Lists all objects that a diagnosis needs, once.
+ *
+ * @throws CliError if Herald isn't found, with a message that says what to do
+ */
 export async function readSnapshot(options: SnapshotOptions): Promise<Snapshot> {
   const { client, clock, namespace } = options;
   const own = namespace ?? (await findNamespace(options));
@@ -93,13 +98,16 @@ async function findNamespace(options: SnapshotOptions): Promise<string> {
   }
 }
 
-/** Looks in the likely namespaces, for a user who may read Herald's but not all. */
+/**
+ * Looks for Herald in the namespace from -n and in the default one. That works for a user who may
+ * read Herald's namespace, but may not search all namespaces.
+ */
 async function guessNamespace(options: SnapshotOptions): Promise<string | undefined> {
   const { client, preferredNamespace = DEFAULT_NAMESPACE } = options;
   for (const namespace of new Set([preferredNamespace, DEFAULT_NAMESPACE])) {
     try {
       const { items } = await client.list(pods, { namespace });
-      // If it's MetalLB, `readSnapshot` says so.
+      // Accept MetalLB's namespace too, so that `readSnapshot` can tell the user that MetalLB runs.
       if (hasHerald(items) || items.some(isMetalLb)) return namespace;
     } catch (error) {
       if (!isForbidden(error)) throw error;
@@ -148,7 +156,7 @@ function runsMetalLb(namespace: string): string {
   );
 }
 
-/** What the user can do about an error of the API server. */
+/** Describes an error of the API server for the user, with what to do about it. */
 export function adviceFor({ code, message }: KubeError): string {
   if (code === 0) {
     return `Can't reach the API server. ${message}. Check your kubeconfig and your network.`;

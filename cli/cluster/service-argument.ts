@@ -10,6 +10,7 @@ import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";
 import type { Cluster } from "./open-cluster.ts";
 
+/** The positional argument that names a Service. Like kubectl, it accepts the prefix "svc/". */
 export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
   parse: (text) => text.replace(/^(svc|services?)\//, ""),
   placeholder: "service",
@@ -18,8 +19,8 @@ export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
 };
 
 /**
- * "namespace/name" of the Services that the argument means. There are several if they share the
- * address, or with -A.
+ * Returns the "namespace/name" of each Service that the argument means. There are several if the
+ * argument is an address that they share, or with -A, a name that several namespaces have.
  *
  * @throws CliError if there is none
  */

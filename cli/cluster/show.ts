@@ -7,7 +7,10 @@ import { print, type Result } from "../output/print.ts";
 import { watchCluster, type Cluster, namespaceFilterOf } from "./open-cluster.ts";
 import { selectServices } from "./service-argument.ts";
 
-/** Prints the result. With --watch, prints it again whenever it changes, and never returns. */
+/**
+ * Prints the result that `resultOf` makes from the cluster's state. With --watch, prints it again
+ * whenever it changes, and never returns.
+ */
 export async function show(
   cluster: Cluster,
   { output, watch }: ClusterFlags & WatchFlag,
@@ -21,7 +24,7 @@ export async function show(
   let shown: string | undefined;
   for await (const view of watchCluster(cluster)) {
     const result = await resultOf(view);
-    // Compare the text without ages, because they grow even if nothing changes.
+    // Compare the text without ages such as "3 minutes", because they grow even if nothing changes.
     const text = JSON.stringify(result.blocks).replaceAll(/\d+ (second|minute|hour|day)s?/g, "");
     if (text === shown) continue;
     shown = text;
@@ -30,7 +33,10 @@ export async function show(
   }
 }
 
-/** The report, without the Services that -n and -l leave out, and without their problems. */
+/**
+ * Diagnoses the cluster, and leaves out the Services that the flags -n and -l don't select,
+ * together with their problems.
+ */
 export async function selectedReport(
   cluster: Cluster,
   flags: SelectorFlags,
@@ -42,7 +48,11 @@ export async function selectedReport(
   );
 }
 
-/** @param isSelected takes the "namespace/name" of a Service */
+/**
+ * Returns the report with only the selected Services. The problems of other kinds of objects stay.
+ *
+ * @param isSelected takes the "namespace/name" of a Service
+ */
 export function limitReport(
   report: ClusterReport,
   isSelected: (key: string) => boolean,

@@ -105,7 +105,7 @@ function cluster(): Snapshot {
     name,
     Array.isArray(value) ? (value as KubeObject[]).map(withSecrets) : value,
   ]);
-  // The same lists, with more in their objects.
+  // The cast is safe, because the lists are the same, and their objects only have more metadata.
   return Object.fromEntries(all) as unknown as Snapshot;
 }
 

@@ -21,6 +21,7 @@ interface BundleFlags extends ClusterFlags {
   readonly filename?: string;
 }
 
+/** The command `bundle`, which writes Herald's objects, events, and logs into a .tar.gz file. */
 export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
   async func({ output, filename, ...flags }) {
     const {
@@ -90,8 +91,8 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
 });
 
 /**
- * Reads the events about Services, about Nodes, and in Herald's namespace. A busy cluster has a
- * hundred thousand others.
+ * Reads the events about Services, about Nodes, and in Herald's namespace. It doesn't list all
+ * events, because a busy cluster has a hundred thousand others.
  */
 async function readEvents(client: KubeClient, namespace: string): Promise<CoreEvent[]> {
   const lists = await Promise.all([

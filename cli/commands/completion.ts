@@ -2,9 +2,10 @@
 import { buildCommand } from "@stricli/core";
 import type { CliContext } from "../context.ts";
 
-/** The hidden command that the script calls. */
+/** The name of the hidden command that the completion script calls to get proposals. */
 export const COMPLETE = "__complete";
 
+/** The command `completion`, which prints the script for the user to install. */
 export const completionCommand = buildCommand<Record<never, never>, [], CliContext>({
   func() {
     this.process.stdout.write(

@@ -34,6 +34,7 @@ import {
   describeSingleNodeServices,
 } from "../output/single-node-advice.ts";
 
+/** The command `doctor`, which runs all checks, and prints each finding with its fix. */
 export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({
   async func(flags) {
     const cluster = await openCluster(this, flags);

@@ -1,4 +1,4 @@
-/** `explain` says what `doctor` knows about a Service. */
+/** Tests that `explain` says everything that `doctor` knows about a Service. */
 import { describe, expect, test } from "vitest";
 import {
   endpoints,
@@ -34,7 +34,7 @@ const refused: Service = {
 };
 const misspelled = { annotations: { "metallb.io/adress-pool": "x" } };
 
-/** The output as one line. */
+/** Runs `kubectl herald explain` against the fake cluster, and returns its output as one line. */
 async function explain(changes: Partial<Snapshot>, client = new FakeKubeClient()): Promise<string> {
   const { out, err } = await herald("explain web", changes, { client });
   return (out + err).replaceAll(/\s+/g, " ");

@@ -22,6 +22,10 @@ interface MoveFlags extends ClusterFlags {
   readonly yes: boolean;
 }
 
+/**
+ * The command `move`, which checks that the move can work, asks the user, and waits for the
+ * handover.
+ */
 export const moveCommand = buildCommand<MoveFlags, [service: string, node: string], CliContext>({
   async func(flags, wanted, to) {
     const cluster = await openCluster(this, flags);
@@ -90,10 +94,10 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
 });
 
 /**
- * "namespace/name" of the Service to move. If several share the address, they move together, so any
- * of them will do.
+ * Returns the "namespace/name" of the Service to move. If several share the address, they move
+ * together, so any of them will do.
  *
- * @throws CliError
+ * @throws CliError if there is no such Service, or several namespaces have one with this name
  */
 function serviceToMove(wanted: string, cluster: Cluster): string {
   const keys = findServices(wanted, cluster);

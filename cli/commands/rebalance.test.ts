@@ -17,7 +17,7 @@ import { herald } from "../command-fake.ts";
 const PREFERRED = "metallb.io/preferred-node";
 const NAMES = ["a", "b", "c", "d"];
 
-/** One of two nodes leads all Services. */
+/** A cluster in which one of two nodes leads all Services. */
 const UNEVEN: Partial<Snapshot> = {
   pods: [pod("speaker", "node1"), pod("speaker", "node2")],
   services: NAMES.map((name, index) => service(name, `10.0.0.${index + 1}`)),

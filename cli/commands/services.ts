@@ -31,6 +31,7 @@ interface ServicesFlags extends SelectorFlags, WatchFlag {
   readonly pool?: string;
 }
 
+/** The command `services`, which lists Herald's Services as `kubectl get` would. */
 export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>({
   async func(flags, ...names) {
     const cluster = await openCluster(this, flags);

@@ -35,6 +35,7 @@ const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
   },
 });
 
+/** The command group `simulate`, whose only command is `simulate drain NODE`. */
 export const simulateCommands = buildRouteMap({
   routes: { drain },
   docs: {

@@ -32,11 +32,15 @@ import { withProgress } from "../output/print.ts";
 /** The text output shows at most this many findings. JSON and YAML have all problems. */
 const MAX_SHOWN = 20;
 
-/** With --wait: the timeout, and the time between two checks (milliseconds). */
+/** The longest time that --wait waits. The flag's help text names this time too. */
 const TIMEOUT_MS = 300_000;
+/** Time between two reads of the cluster with --wait. */
 const POLL_MS = 2_000;
 
-/** The warnings that --wait waits for too, because an installation or upgrade isn't complete. */
+/**
+ * The reasons of warnings which mean that an installation or upgrade isn't complete. --wait waits
+ * until these are gone, as it does for all errors.
+ */
 const UNFINISHED = new Set([
   "ImageMissing",
   "NotScheduled",
@@ -50,6 +54,7 @@ interface StatusFlags extends SelectorFlags, WatchFlag {
   readonly wait: boolean;
 }
 
+/** The command `status`, which prints the findings, pools, nodes, and BGP sessions. */
 export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
   async func(flags) {
     if (flags.wait && flags.watch) throw new CliError("Use either --wait or --watch.");
@@ -85,7 +90,10 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
   },
 });
 
-/** Returns the state when nothing is left to wait for, or at the timeout. */
+/**
+ * Reads the cluster repeatedly until nothing is left to wait for, or until the timeout. Returns the
+ * last state.
+ */
 function waitUntilSettled(cluster: Cluster, flags: SelectorFlags): Promise<ClusterView> {
   const { clock } = cluster.context;
   const began = clock.now();
@@ -100,7 +108,7 @@ function waitUntilSettled(cluster: Cluster, flags: SelectorFlags): Promise<Clust
   });
 }
 
-/** What --wait waits for, such as "web (NoReadyEndpoint)". */
+/** Names everything that --wait still has to wait for, such as "web (NoReadyEndpoint)". */
 function awaitedIn({ problems, services, nodes }: ClusterReport): string[] {
   const awaited = problems.filter(
     ({ severity, reason }) => severity === "error" || UNFINISHED.has(reason),
@@ -119,6 +127,7 @@ function awaitedIn({ problems, services, nodes }: ClusterReport): string[] {
   ];
 }
 
+/** Builds the text output of `status`: a headline, the findings, and the tables. */
 export function describeReport(report: ClusterReport, view: ClusterView): Block[] {
   const findings = findingsOf(report.problems, view);
   const hidden = findings.length - MAX_SHOWN;

@@ -13,7 +13,10 @@ import { herald } from "../command-fake.ts";
 
 const STATUS = { namespace: "metallb-system", name: "l2-web" };
 
-/** Another speaker tests the Service when the earlier result is gone. */
+/**
+ * Simulates the speaker that tests the Service: it writes `result` once the earlier result is
+ * deleted.
+ */
 function speakerFinds(result: string): { readonly meanwhile: (client: FakeKubeClient) => void } {
   return {
     meanwhile(client) {

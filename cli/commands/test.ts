@@ -31,11 +31,14 @@ import { describeFinding, describeScope, describeState } from "../output/describ
 import { print, type Result, withProgress } from "../output/print.ts";
 
 /**
- * Longest wait for the next result. A speaker begins to test after a second, and needs up to 9 more
- * seconds for a Service that doesn't answer. Together, the speakers test 20 Services per second, so
- * each speaker pauses longer in a larger cluster, which PER_SPEAKER_MS allows for.
+ * The longest wait for the next test result. A speaker begins to test after a second, and needs up
+ * to 9 more seconds for a Service that doesn't answer.
  */
 const TIMEOUT_MS = 15_000;
+/**
+ * Extra time for each ready speaker. Together, the speakers test 20 Services per second, so each
+ * speaker pauses longer between its tests in a larger cluster.
+ */
 const PER_SPEAKER_MS = 100;
 /** Extra time for each port after the first, because a speaker tests one port after the other. */
 const PER_PORT_MS = 10_000;
@@ -48,6 +51,10 @@ const TONES = new Map<number, Tone>([
   [COULD_NOT_FIND_OUT, "warning"],
 ]);
 
+/**
+ * The command `test`, which makes the speakers repeat their connection tests, and prints the
+ * results.
+ */
 export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
   async func(flags, ...names) {
     const cluster = await openCluster(this, flags);
@@ -81,8 +88,9 @@ export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
 });
 
 /**
- * @param isNamed whether the user named the Services. If not, errors of the installation count
- *   too
+ * Builds the command's output and exit code from the state of the cluster after the tests.
+ *
+ * @param isNamed whether the user named the Services. If not, errors of the installation count too
  */
 function resultOf(
   view: ClusterView,
@@ -117,7 +125,10 @@ function exitCodeOf(services: readonly ServiceReport[], isNamed: boolean): numbe
   return counted.length > 0 && unproven.length === 0 ? 0 : COULD_NOT_FIND_OUT;
 }
 
-/** Deletes the earlier results, so that the speakers test again. Waits while new ones arrive. */
+/**
+ * Deletes the earlier test results from the ServiceL2Statuses, which makes the speakers test again.
+ * Waits until all new results are there, or until they stop arriving.
+ */
 async function testAgain(
   entries: readonly ServiceEntry[],
   { client, context: { clock }, view }: Cluster,
@@ -133,7 +144,8 @@ async function testAgain(
     return state?.kind === "untested" && state.awaitsTest === true;
   };
   const testable = entries.filter(isTestable);
-  // A node in another network can have a status too, which nobody tests.
+  // Use only the ServiceL2Status of each Service's leader. A node in another network can have one
+  // too, but nobody tests that one.
   const leaders = new Map(testable.map(({ info, leader }) => [info.key, leader?.node]));
   const isOfLeader = ({ service, node }: LeaderStatus): boolean => leaders.get(service) === node;
   const tested = l2Statuses.filter((object) => isOfLeader(leaderStatus(object)));

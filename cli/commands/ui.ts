@@ -14,6 +14,7 @@ interface UiFlags extends Omit<ClusterFlags, "output"> {
 
 const { output: _output, ...connectionFlags } = clusterWideFlags;
 
+/** The command `ui`, which serves the live page on this machine until the user presses Ctrl+C. */
 export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   async func({ port, ...flags }) {
     const { clock, page } = this;

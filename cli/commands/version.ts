@@ -12,6 +12,7 @@ import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cl
 import { paragraph } from "../output/blocks.ts";
 import { note, print } from "../output/print.ts";
 
+/** The command `version`, which prints the plugin's version and the images of Herald's pods. */
 export const versionCommand = buildCommand<ClusterFlags, [], CliContext>({
   async func(flags) {
     const pods = await readPods(this, flags);

@@ -8,8 +8,10 @@ import { contextNames, namespaceNames } from "./completions.ts";
 import { optionalText, toggle } from "./flags.ts";
 
 const OUTPUTS = ["table", "wide", "json", "yaml"] as const;
+/** The output format that the flag -o selects. */
 export type Output = (typeof OUTPUTS)[number];
 
+/** The parsed values of the flags that every command with a cluster has. */
 export interface ClusterFlags {
   readonly kubeconfig?: string;
   readonly context?: string;
@@ -19,6 +21,7 @@ export interface ClusterFlags {
   readonly heraldNamespace?: string;
 }
 
+/** The definitions and help texts of the flags in `ClusterFlags`. */
 export const clusterFlags: FlagParametersForType<ClusterFlags, CliContext> = {
   output: { kind: "enum", values: OUTPUTS, default: "table", brief: "Output format" },
   namespace: optionalText("name", "Namespace of the Services", namespaceNames),
@@ -32,29 +35,39 @@ export const clusterFlags: FlagParametersForType<ClusterFlags, CliContext> = {
   context: optionalText("name", "Kubeconfig context to use", contextNames),
 };
 
+/** The one-letter forms of the flags in `ClusterFlags`. */
 export const clusterAliases = { o: "output", n: "namespace", A: "allNamespaces" } as const;
 
-/** For a command about the whole cluster. It accepts -n and -A, as `kubectl get nodes` does. */
+/**
+ * The flags for a command about the whole cluster. Such a command accepts -n and -A, as `kubectl
+ * get nodes` does, but its help doesn't show them.
+ */
 export const clusterWideFlags: typeof clusterFlags = {
   ...clusterFlags,
   namespace: { ...optionalText("name", "No effect", namespaceNames), hidden: true },
   allNamespaces: { ...toggle("No effect"), hidden: true },
 };
 
+/** The parsed flags of a command that can also select Services by label, with -l. */
 export interface SelectorFlags extends ClusterFlags {
   readonly selector?: string;
 }
 
+/** The definitions and help texts of the flags in `SelectorFlags`. */
 export const selectorFlags: FlagParametersForType<SelectorFlags, CliContext> = {
   ...clusterFlags,
   selector: optionalText("labels", "Use only the Services with these labels, such as app=web"),
 };
 
+/** The one-letter forms of the flags in `SelectorFlags`. */
 export const selectorAliases = { ...clusterAliases, l: "selector" } as const;
 
+/** The parsed value of --watch. */
 export interface WatchFlag {
   readonly watch: boolean;
 }
 
+/** The definition of --watch, for the commands that can keep printing changes. */
 export const watchFlag = { watch: toggle("Keep watching, and print each change") };
+/** The one-letter form of --watch. */
 export const watchAlias = { w: "watch" } as const;

@@ -10,19 +10,29 @@ import {
 } from "../../lib/kube/objects.ts";
 import type { CliContext } from "../context.ts";
 
-/** Returns all candidates. Stricli keeps the names that begin with `partial`. */
+/**
+ * A function that lists the possible values of an argument for shell completion. It may return all
+ * of them, because Stricli, the command-line library, keeps only those that begin with `partial`.
+ */
 export type Completer = (this: CliContext, partial: string) => Promise<readonly string[]>;
 
+/** Completes the names of the cluster's namespaces. */
 export const namespaceNames = namesOf(namespaces);
+/** Completes the names of the cluster's nodes. */
 export const nodeNames = namesOf(nodes);
+/** Completes the names of the IPAddressPools. */
 export const poolNames = namesOf(ipAddressPools);
 
+/** Completes the names of the kubeconfig's contexts. */
 export const contextNames = completer(async ({ kubectl }) => {
   const names = await kubectl({}, ["config", "get-contexts", "--output=name"]);
   return names.split("\n").filter((name) => name !== "");
 });
 
-/** If the user has typed a prefix such as "svc/", the proposed names have it too. */
+/**
+ * Completes the names of the LoadBalancer Services in the current namespace. If the user has typed
+ * a prefix such as "svc/", the proposed names have it too.
+ */
 export const serviceNames = completer(async ({ connect }, partial) => {
   const { client, namespace } = connect({});
   const { items } = await client.list(services, { namespace });

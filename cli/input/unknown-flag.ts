@@ -10,7 +10,10 @@ type Target = Application<CliContext>["root"];
 
 /** The flags that Stricli, the command-line library, adds. */
 const BUILT_IN = ["--help", "-h", "--help-all", "-H", "--version", "-v"];
-/** A known flag is suggested if it starts with the same two dashes and three letters. */
+/**
+ * How many leading characters a known flag must share with an unknown one to be suggested instead:
+ * the two dashes and three letters.
+ */
 const SAME_START = 5;
 
 /** A sentence about the first unknown flag. Undefined if there is none. */

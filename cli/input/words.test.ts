@@ -11,7 +11,7 @@ import { namespaces } from "../../lib/kube/objects.ts";
 import { complete } from "../application.ts";
 import { herald } from "../command-fake.ts";
 
-/** default/web works. shop/cart has no pods. */
+/** A second Service, shop/cart, which has no pods. The default Service default/web works. */
 const cart = service("cart", "10.0.0.2", { labels: { team: "shop" } });
 const CLUSTER = {
   services: [

@@ -15,11 +15,14 @@ const HELP_FLAGS = new Set(["-h", "--help"]);
 interface Words {
   /** The command and its arguments. */
   readonly positionals: readonly string[];
-  /** Each flag and each value is a word of its own. */
+  /** The flags and their values, each as an entry of its own: ["-o", "json"]. */
   readonly flags: readonly string[];
 }
 
-/** Reorders the words: the command and its arguments first, and then the flags. */
+/**
+ * Rewrites the command-line arguments for Stricli: the command and its arguments come first, and
+ * then the flags. For example, "-ojson get svc" becomes "svc -o json".
+ */
 export function normalize(words: readonly string[]): string[] {
   const { positionals, flags } = split(words);
   const [command, ...rest] = positionals;
@@ -44,7 +47,7 @@ export function normalizePartial(words: readonly string[]): string[] {
   return [...path, ...flags, partial];
 }
 
-/** The value of the last flag that has one of these names. */
+/** Returns the value of the last flag in the command line that has one of these names. */
 export function flagValueOf(
   words: readonly string[],
   ...names: readonly string[]
@@ -53,7 +56,10 @@ export function flagValueOf(
   return flags.findLast((_, index) => names.includes(flags[index - 1] ?? ""));
 }
 
-/** The name of each flag, such as "-o" and "--as". "-Aw" has two. */
+/**
+ * Returns the name of each flag in the command line, such as "-o" and "--as". "-Aw" counts as "-A"
+ * and "-w".
+ */
 export function flagNames(words: readonly string[]): string[] {
   const { flags } = split(words);
   return flags.flatMap((word, index) => {
@@ -74,7 +80,10 @@ function split(words: readonly string[]): Words {
   return { positionals, flags };
 }
 
-/** "-ojson", "-o=json", and "--output=json" each become two words. */
+/**
+ * Separates a flag from its value: "-ojson", "-o=json", and "--output=json" each become two
+ * entries.
+ */
 function splitFlag(word: string): string[] {
   const [, name = "", value = ""] =
     /^(--[\w-]+)=(.*)$/s.exec(word) ?? /^(-\w)=?(.+|(?<==))$/s.exec(word) ?? [];
@@ -82,8 +91,8 @@ function splitFlag(word: string): string[] {
 }
 
 /**
- * Rewrites kubectl's forms `get services` and `explain svc NAME` to `services` and `explain
- * NAME`.
+ * Rewrites the forms that users know from kubectl: `get services` becomes `services`, and `explain
+ * svc NAME` becomes `explain NAME`.
  */
 function withCommand(positionals: readonly string[]): readonly string[] {
   const [command = "", next = "", ...rest] = positionals;

@@ -6,6 +6,7 @@ import { headlineOf, STATE_NAMES, TEST_SCOPE } from "../../lib/diagnosis/summary
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { type Block, command, paragraph, type Text, type Tone, toned } from "./blocks.ts";
 
+/** The color in which each state of a Service is shown. */
 export const STATE_TONES: Readonly<Record<ServiceReport["state"], Tone>> = {
   reachable: "good",
   untested: "faint",
@@ -16,15 +17,19 @@ export const STATE_TONES: Readonly<Record<ServiceReport["state"], Tone>> = {
   pending: "error",
 };
 
-/** Most objects that a finding names for each of its effects. JSON and YAML have all of them. */
+/**
+ * The maximum number of objects that the text names in one list, such as the Services that a
+ * finding affects. JSON and YAML have all of them.
+ */
 const MAX_AFFECTED = 10;
 const INDENT = "  ";
 
+/** Returns the name of a Service's state, in its color. */
 export function describeState({ state }: Pick<ServiceReport, "state">): Text {
   return toned(STATE_TONES[state], STATE_NAMES[state]);
 }
 
-/** For example "2 errors found.", in the color of the worst finding. */
+/** Counts the findings, for example "2 errors found.", in the color of the worst one. */
 export function describeHeadline(findings: readonly Finding[]): Text {
   return toned(findings[0]?.severity ?? "good", headlineOf(findings));
 }
@@ -41,13 +46,20 @@ export function describeUntested(services: readonly ServiceReport[]): Block[] {
   });
 }
 
-/** What "reachable" proves. Empty if no Service is reachable. */
+/**
+ * Returns a note on the limits of the connection test, or nothing if no Service is reachable.
+ * Unless the test has just run (`isFresh`), the note adds that its result can be old.
+ */
 export function describeScope(services: readonly ServiceReport[], isFresh = false): Block[] {
   if (!services.some(({ health }) => health === "works")) return [];
   const age = " A result can be minutes old. To test now, run 'kubectl herald test'.";
   return [paragraph(isFresh ? TEST_SCOPE : TEST_SCOPE + age)];
 }
 
+/**
+ * Shows a finding: its severity and subject, its message, its effects, the next step, and a
+ * command.
+ */
 export function describeFinding(finding: Finding): Block[] {
   const { severity, subject, reason, message, nextStep } = finding;
   const title = toned("strong", `${subject.kind} ${nameOf(subject)}: ${reason}`);
@@ -81,7 +93,10 @@ const UNITS = [
   ["second", 1000],
 ] as const;
 
-/** For example "3 minutes". "" if a time is unknown. */
+/**
+ * Returns the time between two RFC 3339 timestamps in its largest unit, for example "3 minutes".
+ * Returns "" if one of them is missing or invalid.
+ */
 export function timeSince(then: string, now: string): string {
   const ms = Date.parse(now) - Date.parse(then);
   if (Number.isNaN(ms)) return "";

@@ -1,14 +1,17 @@
-/**
- * Fits the help and the errors of Stricli, the command-line library, to the width of the
- * terminal.
- */
+/** Wraps the help and the errors of Stricli, the command-line library, at the terminal's width. */
 import type { CliContext, Stream } from "../context.ts";
 import { type Block, command, paragraph } from "./blocks.ts";
 import { renderFor } from "./print.ts";
 
-/** The name of a command or a flag with the spaces after it, or else the indent. */
+/**
+ * Splits a line of help into a label and the rest. The label is the name of a command or a flag
+ * with the spaces after it, or else the line's indent.
+ */
 const LABEL = /^( +(?:-\w +)?\S+ {2,}| *)(.*)$/;
-/** The usage of a group of commands: a line for each of them, and then the group's own flags. */
+/**
+ * Matches the section USAGE in the help of a group of commands. It has a line for each command, and
+ * then lines for the group's own flags.
+ */
 const GROUP_USAGE = /^USAGE\n(?: {2}.*\n)*? {2}(.*) --help\n(?: {2}.*\n)*(?=[^]*\nCOMMANDS\n)/;
 
 /** A stream that writes to `stream`, and wraps each line with a hanging indent. */

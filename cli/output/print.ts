@@ -5,10 +5,11 @@ import type { Output } from "../input/cluster-flags.ts";
 import { type Block, paragraph } from "./blocks.ts";
 import { escapeUnprintable, render, type Screen } from "./render.ts";
 
+/** The result of a command in two forms: `data` for JSON and YAML, and `blocks` for text. */
 export interface Result {
   readonly data: object;
   readonly blocks: readonly Block[];
-  /** 0 by default. */
+  /** The exit code of the process. 0 by default. */
   readonly exitCode?: number;
 }
 
@@ -20,7 +21,7 @@ export function print(context: CliContext, output: Output, result: Result): void
   context.process.exitCode = result.exitCode ?? 0;
 }
 
-/** Writes to standard error, so that the text isn't part of the result. */
+/** Writes a remark for the user to standard error, so that it isn't part of the result. */
 export function note(context: CliContext, ...blocks: readonly Block[]): void {
   const { stderr } = context.process;
   stderr.write(renderFor(context, stderr, blocks));
@@ -41,11 +42,12 @@ export async function withProgress<T>(
   }
 }
 
-/** A result that is one sentence for people. */
+/** Builds a result whose text form is one sentence. */
 export function sentence(data: object, text: string, exitCode = 0): Result {
   return { data, blocks: [paragraph(text)], exitCode };
 }
 
+/** Renders blocks as text with the width and the colors that this stream supports. */
 export function renderFor(context: CliContext, stream: Stream, blocks: readonly Block[]): string {
   return render(blocks, screenOf(context, stream));
 }

@@ -4,12 +4,17 @@ import stringWidth from "string-width";
 import wrapAnsi from "wrap-ansi";
 import type { Block, Table, Text, Tone } from "./blocks.ts";
 
+/** The width of the output device, and whether it shows colors. */
 export interface Screen {
-  /** Infinity if the output isn't a terminal, so that `grep` finds whole sentences. */
+  /**
+   * The width at which text wraps. Infinity if the output isn't a terminal, so that `grep` finds
+   * whole sentences.
+   */
   readonly columns: number;
   readonly hasColors: boolean;
 }
 
+/** The `Screen` for output to a pipe or a file: no wrapping, and no colors. */
 export const PIPE: Screen = { columns: Infinity, hasColors: false };
 
 type Format = Parameters<typeof styleText>[0];
@@ -27,10 +32,16 @@ const FORMATS: Readonly<Record<Tone | "command", Format>> = {
 const GAP = 3;
 /** The least width for the last column of a table. Sentences are hard to read in less room. */
 const MIN_TEXT_COLUMNS = 30;
-/** Most characters of one piece of text. An annotation can have 256 KB. */
+/**
+ * The maximum number of characters that are shown of one piece of text. Without a limit, a message
+ * that quotes an annotation could have 256 KB.
+ */
 const MAX_TEXT_LENGTH = 2_000;
 
-/** Controls, line and paragraph separators, and invisible marks such as those that reverse text. */
+/**
+ * Matches control characters, line and paragraph separators, and invisible marks such as those that
+ * reverse the direction of text.
+ */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Replaces the characters that a terminal would act on with their escapes in JSON. */
@@ -40,7 +51,7 @@ export function escapeUnprintable(text: string): string {
   return text.replaceAll(UNPRINTABLE, (character) => character.split("").map(escape).join(""));
 }
 
-/** Each line ends with a line break. */
+/** Renders the blocks as text for this screen. Each line ends with a line break. */
 export function render(blocks: readonly Block[], screen: Screen): string {
   return blocks
     .flatMap((block) => linesOf(block, screen))

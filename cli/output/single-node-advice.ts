@@ -9,7 +9,7 @@ import { type Block, command, paragraph, toned } from "./blocks.ts";
 
 const INDENT = "  ";
 
-/** Empty without such Services. */
+/** Shows the advice about Services whose pods are all on one node. Empty if there are none. */
 export function describeSingleNodeServices(services: readonly SingleNodeService[]): Block[] {
   if (services.length === 0) return [];
   const subject = countOf(services.length, "Service");
@@ -26,7 +26,7 @@ export function describeSingleNodeServices(services: readonly SingleNodeService[
   ];
 }
 
-/** Empty without advice. */
+/** Shows the advice about controller replicas that all run on one node. Empty if there is none. */
 export function describeSingleNodeControllers(advice: SingleNodeControllers | undefined): Block[] {
   if (advice === undefined) return [];
   return [

@@ -14,9 +14,10 @@ import {
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import type { CustomResource, EndpointSlice, Node } from "../../lib/kube/objects.ts";
 
+/** The size of a fake cluster, and which of its nodes has failed. */
 export interface FakeCluster {
   readonly nodes: number;
-  /** Every fifth uses BGP, and the others use layer 2. */
+  /** The number of Services. Every fifth uses BGP, and the rest use layer 2. */
   readonly services: number;
   /** A node that failed at this time (RFC 3339), and whose VIPs have moved. */
   readonly down?: { readonly node: string; readonly at: string };
@@ -40,10 +41,11 @@ interface FakeService {
   readonly name: string;
   readonly address: string;
   readonly usesBgp: boolean;
-  /** The nodes with its pods. The first one that is alive leads it. */
+  /** The nodes that have the Service's pods. The first one that is up leads the Service. */
   readonly nodes: readonly string[];
 }
 
+/** Builds a snapshot with two pools, two routers, and this many nodes and Services. */
 export function fakeCluster({ nodes: nodeCount, services: count, down }: FakeCluster): Snapshot {
   const nodes = Array.from({ length: nodeCount }, (_, index) => `node${index + 1}`);
   const all = Array.from({ length: count }, (_, index) => fakeService(index, nodes));
@@ -140,7 +142,11 @@ function fakeSessions(from: string, prefixesSent: number): CustomResource[] {
   });
 }
 
-/** @param network the first two bytes of its addresses */
+/**
+ * An IPAddressPool that is large enough for `used` addresses.
+ *
+ * @param network the first two bytes of its addresses
+ */
 function pool(name: string, network: string, used: number): CustomResource {
   const bits = Math.max(4, Math.ceil(Math.log2(used + 1)));
   const status = { assignedIPv4: used, availableIPv4: 2 ** bits - used };

@@ -19,13 +19,18 @@ import {
  */
 const MAX_AGE_MS = 10_000;
 /**
- * If the environment wasn't read for this long, no page was open, and the next request has to wait
- * for a new read (milliseconds).
+ * The environment, which is the objects outside Herald's namespace, is read only while a page is
+ * open. If its last read is this old, no page was open, and the next request waits for a new read
+ * instead of showing outdated problems.
  */
 const IDLE_MS = 3 * MAX_AGE_MS;
-/** Longest wait for the environment, so that the page also opens during an outage. */
+/**
+ * The longest time that a request waits for a new read of the environment, so that the page also
+ * opens during an outage of the API server.
+ */
 const CATCH_UP_MS = 2_000;
 
+/** Which cluster to watch, and how to serve its page. */
 export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOptions, "source"> {
   /** The name of the cluster, for the heading. */
   readonly cluster: string;

@@ -17,7 +17,7 @@ import {
 import type { PageFiles } from "../context.ts";
 import type { Playground } from "./model/playground.ts";
 
-/** The report as the page receives it. */
+/** Supplies the server with the cluster's report, in the JSON that the page receives. */
 export interface ReportSource {
   /** Brings the report up to date if no page has asked for it in a while. */
   readonly catchUp: () => Promise<void>;
@@ -31,16 +31,18 @@ export interface ReportSource {
   readonly service: (name: string) => string;
 }
 
+/** What the page's server serves, and on which port. */
 export interface PageServerOptions {
   readonly files: PageFiles;
   readonly source: ReportSource;
   readonly clock: Clock;
-  /** 0 picks a free port. */
+  /** The TCP port on the loopback address. 0 picks a free port. */
   readonly port: number;
-  /** Without a playground, the page is read-only. */
+  /** The demo cluster whose nodes the page may turn off. Without one, the page is read-only. */
   readonly playground?: Playground;
 }
 
+/** The running HTTP server of the page. */
 export interface PageServer extends HttpServer {
   /** The URL of the page. It contains the key, so don't log it. */
   readonly url: string;
@@ -48,8 +50,8 @@ export interface PageServer extends HttpServer {
 
 const HOST = "127.0.0.1";
 /**
- * Any port is accepted in the Host header, because the user may forward the page to another
- * one.
+ * Matches the Host headers that name this machine. Any port is accepted, because the user may
+ * forward the page to another port.
  */
 const LOCAL_HOST_HEADER = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 /** Longest time that a request waits for a new report (milliseconds). */
@@ -73,7 +75,11 @@ const HEADERS = {
   "referrer-policy": "no-referrer",
 } as const;
 
-/** @throws Error with a sentence when the port can't be used */
+/**
+ * Starts the page's HTTP server on the loopback address, with a new random access key.
+ *
+ * @throws Error with a sentence when the port can't be used
+ */
 export async function startPageServer(options: PageServerOptions): Promise<PageServer> {
   const { files, source, port, playground } = options;
   const key = randomBytes(24).toString("base64url");
@@ -112,8 +118,8 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
 }
 
 /**
- * A long poll: a page that already has the current report gets its answer when there is a new
- * report, or after LONG_POLL_MS.
+ * Serves the report with long polling: a page that already has the current report gets its response
+ * when there is a new report, or after LONG_POLL_MS.
  */
 function reportRoute({ source, clock }: PageServerOptions): RouteHandler {
   const currentEtag = (): string => `"${source.version()}"`;
@@ -142,7 +148,10 @@ function ok(type: string, body: string): HttpResponse {
   return { code: 200, type: `${type}; charset=utf-8`, body, headers: HEADERS };
 }
 
-/** Prevents DNS rebinding, in which another site points its own name at this machine. */
+/**
+ * Refuses requests whose Host header doesn't name this machine. That prevents DNS rebinding, in
+ * which another site points its own name at this machine.
+ */
 function onlyLocal(route: RouteHandler): RouteHandler {
   return (request) =>
     LOCAL_HOST_HEADER.test(request.headers.host ?? "")

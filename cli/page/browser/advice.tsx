@@ -11,6 +11,7 @@ import { countOf } from "../../../lib/diagnosis/wording.ts";
 import { Icon } from "./icons.tsx";
 import { Card, Link, useShowMore } from "./layout.tsx";
 
+/** The card that lists the Services with pods on only one node, and says how to spread them. */
 export function AdviceCard({
   services,
 }: {

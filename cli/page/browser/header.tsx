@@ -16,6 +16,7 @@ interface TopBarProps {
   readonly onQuery: (query: string) => void;
 }
 
+/** The bar with the cluster's name, the search field, and whether the page is live. */
 export function TopBar({ cluster, isLive, query, onQuery }: TopBarProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -58,6 +59,7 @@ interface HeadlineProps {
   readonly alert: string | undefined;
 }
 
+/** The banner that sums up the cluster's state. It also sets the browser tab's title and icon. */
 export function Headline({ report, alert }: HeadlineProps): JSX.Element {
   const { problems, cluster } = report;
   const summary = summaryOf(report);
@@ -73,10 +75,13 @@ export function Headline({ report, alert }: HeadlineProps): JSX.Element {
   );
 }
 
-/** How long the headline shows a move (milliseconds). */
+/** How long the headline mentions the latest move of a VIP. */
 const NEWS_MS = 120_000;
 
-/** The latest move while it's new, or else the worst problem, or else the size of the cluster. */
+/**
+ * Shows the latest move of a VIP if it's recent, or else the worst problem, or else the size of the
+ * cluster.
+ */
 function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
   const now = useNow();
   const [incident] = report.incidents;

@@ -17,8 +17,10 @@ const PATHS = {
   error: `${CIRCLE}M12 8v5M12 16h.01`,
 } as const;
 
+/** The name of one of the page's icons. */
 export type IconName = keyof typeof PATHS;
 
+/** Draws an icon as inline SVG. */
 export function Icon({ name }: { readonly name: IconName }): JSX.Element {
   return (
     <svg class="icon" viewBox="0 0 24 24" aria-hidden="true">

@@ -5,12 +5,13 @@ import { SelectContext, type Selection } from "./selection.ts";
 
 interface CardProps {
   readonly title: string;
-  /** Shown next to the title. */
+  /** A remark next to the title, such as a count or a legend. */
   readonly note?: ComponentChildren;
   readonly class?: string;
   readonly children: ComponentChildren;
 }
 
+/** A box with a title, which is one section of the page. */
 export function Card({ title, note, class: name = "", children }: CardProps): JSX.Element {
   return (
     <section class={`card ${name}`} aria-label={title}>
@@ -23,10 +24,13 @@ export function Card({ title, note, class: name = "", children }: CardProps): JS
   );
 }
 
-/** Most items that one click on "Show more" adds. */
+/** The maximum number of items that one click on "Show more" adds. */
 const MORE = 100;
 
-/** The first items of a list, and a button that adds more. */
+/**
+ * A hook that shortens a long list. Returns the items to show, at first `count` of them, and a
+ * "Show more" button if any are hidden.
+ */
 export function useShowMore<T>(
   items: readonly T[],
   count: number,
@@ -46,7 +50,7 @@ interface LinkProps extends Selection {
   readonly children?: ComponentChildren;
 }
 
-/** Opens the details of a Service, a node, or a router. */
+/** A link that selects a Service, a node, or a router, which opens its details. */
 export function Link({ kind, name, children = name }: LinkProps): JSX.Element {
   const select = useContext(SelectContext);
   return (
@@ -56,7 +60,7 @@ export function Link({ kind, name, children = name }: LinkProps): JSX.Element {
   );
 }
 
-/** A list of terms and their values. Terms without a value are left out. */
+/** Shows labels and values as an HTML description list. Labels without a value are left out. */
 export function DescriptionList({
   values,
 }: {
@@ -76,7 +80,7 @@ export function DescriptionList({
   );
 }
 
-/** The time of day, or the date if it's more than a day ago. */
+/** Shows a timestamp as the time of day, or as the date if it's more than a day ago. */
 export function Time({ at }: { readonly at: string }): JSX.Element {
   const time = new Date(at);
   const isRecent = Date.now() - time.getTime() < 24 * 3_600_000;
@@ -86,7 +90,10 @@ export function Time({ at }: { readonly at: string }): JSX.Element {
   return <time dateTime={at}>{Number.isNaN(time.getTime()) ? "" : text}</time>;
 }
 
-/** The current time (Unix milliseconds), updated every few seconds. */
+/**
+ * A hook that returns the current time (Unix milliseconds), and renders the component again every
+ * few seconds.
+ */
 export function useNow(): number {
   const [, setTick] = useState(0);
   useEffect(() => {
@@ -96,10 +103,12 @@ export function useNow(): number {
   return Date.now();
 }
 
+/** Formats a number with thousands separators, such as "1,200". */
 export function formatCount(count: number): string {
   return count.toLocaleString("en");
 }
 
+/** Formats a duration, such as "250 ms" or "1.2 s". */
 export function formatDuration(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 }

@@ -1,4 +1,7 @@
-/** What only the playground has: a plug for each node, and the chart of the client's requests. */
+/**
+ * The parts of the page that only the playground, a demo cluster, has: a power button for each
+ * node, and the chart of a client's requests.
+ */
 import { type ComponentChildren, createContext, type JSX } from "preact";
 import { useContext, useState } from "preact/hooks";
 import type { RequestBucket } from "../model/playground.ts";
@@ -25,10 +28,11 @@ export function PlaygroundProvider({
   return <State value={usePlayground()}>{children}</State>;
 }
 
+/** The button that turns the power of a node off or on. */
 export function Plug({ node }: { readonly node: string }): JSX.Element {
   const { unplugged, setPower } = useContext(State);
   const isUnplugged = unplugged.includes(node);
-  /** What the button says while the playground is at work. */
+  /** The button's text while the node is being stopped or started. */
   const [progress, setProgress] = useState<string>();
   const isBusy = progress !== undefined;
   const action = isUnplugged ? "Plug it in" : "Pull the plug";
@@ -59,9 +63,16 @@ export function Plug({ node }: { readonly node: string }): JSX.Element {
 }
 
 const WINDOW_MS = 60_000;
-/** The width of an outage's label on the narrowest chart. */
+/**
+ * The time span that the label of an outage covers on the narrowest chart. Labels that are closer
+ * together would overlap.
+ */
 const LABEL_MS = 10_000;
 
+/**
+ * The chart of the client's answered and failed requests in the last minute, with the length of
+ * each outage.
+ */
 export function RequestChart(): JSX.Element {
   const { requests } = useContext(State);
   const start = (requests.at(-1)?.at ?? 0) + BAR_MS - WINDOW_MS;
@@ -102,7 +113,10 @@ interface BarsProps {
   readonly start: number;
 }
 
-/** Failed requests are stacked on the answered ones. The units are milliseconds and requests. */
+/**
+ * Draws the bars, with failed requests stacked on the answered ones. The SVG's units are
+ * milliseconds on the x axis, and requests on the y axis.
+ */
 function Bars({ bars, start }: BarsProps): JSX.Element {
   const most = Math.max(1, ...bars.map(({ ok, failed }) => ok + failed));
   const width = BAR_MS * 0.7;

@@ -6,6 +6,7 @@ import { Card, formatCount, useShowMore } from "./layout.tsx";
 
 const NEARLY_FULL = 0.9;
 
+/** The card with the usage of each IPAddressPool, the fullest pool first. */
 export function Pools({ pools }: { readonly pools: readonly PoolReport[] }): JSX.Element {
   const [shown, more] = useShowMore(
     pools.toSorted((a, b) => shareOfPool(b) - shareOfPool(a)),
@@ -26,7 +27,10 @@ export function Pools({ pools }: { readonly pools: readonly PoolReport[] }): JSX
   );
 }
 
-/** A pool has one bar for each family, because a shared bar would hide that IPv4 has run out. */
+/**
+ * Shows one pool, with a bar for each IP family, because a shared bar would hide that IPv4 has run
+ * out.
+ */
 function Pool({ pool }: { readonly pool: PoolReport }): JSX.Element {
   const { name, addresses, ipv4, ipv6, l2Advertisements, bgpAdvertisements } = pool;
   return (

@@ -7,14 +7,21 @@ import type { PageReport } from "../model/page-report.ts";
 import type { PlaygroundState } from "../model/playground.ts";
 import type { ServiceDetails } from "../model/service-details.ts";
 
-/** Longest wait for an answer (milliseconds). The server holds a long poll for 10 seconds. */
+/**
+ * The longest wait for a response. It must be well above the 10 seconds for which the server delays
+ * its response to a long poll.
+ */
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 1_000;
 const PLAYGROUND_POLL_MS = 200;
 const NO_SERVER =
   "The program that serves this page has stopped. Start it again, and open its new address.";
 
-/** @throws Error with a sentence for the user */
+/**
+ * Sends a request with the access key to the page's server.
+ *
+ * @throws Error with a sentence for the user
+ */
 async function request(path: string, method = "GET", etag = ""): Promise<Response> {
   const response = await fetch(path, {
     method,
@@ -29,14 +36,15 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
+/** The newest report about the cluster, and whether fetching the next one fails. */
 export interface LiveReport {
-  /** Undefined until the first report arrives. */
+  /** The newest report. Undefined until the first one arrives. */
   readonly report: PageReport | undefined;
   /** Why the page can't get a new report. Undefined if it can. */
   readonly fetchError: string | undefined;
 }
 
-/** The newest report, for as long as the page is open. */
+/** A hook that returns the newest report, and keeps polling for as long as the page is open. */
 export function useReport(): LiveReport {
   const [report, setReport] = useState<PageReport>();
   const [fetchError, setFetchError] = useState<string>();
@@ -68,7 +76,10 @@ async function pollReports(
   }
 }
 
-/** The details of a Service, read again with every report. Undefined until they arrive. */
+/**
+ * A hook that fetches the details of a Service ("namespace/name"), and again with every new report.
+ * Returns undefined until they arrive.
+ */
 export function useServiceDetails(
   name: string | undefined,
   report: PageReport,
@@ -87,12 +98,17 @@ export function useServiceDetails(
   return details !== null && details.service === name ? details : undefined;
 }
 
+/** The state of the playground, which is a demo cluster, and the means to change it. */
 export interface RemotePlayground extends PlaygroundState {
-  /** @throws Error with a sentence for the user */
+  /**
+   * Turns the power of a node on or off.
+   *
+   * @throws Error with a sentence for the user
+   */
   readonly setPower: (node: string, isOn: boolean) => Promise<void>;
 }
 
-/** Follows the state of the playground. Call it only if the server has a playground. */
+/** A hook that polls the state of the playground. Call it only if the server has a playground. */
 export function usePlayground(): RemotePlayground {
   const [state, setState] = useState<PlaygroundState>({ unplugged: [], requests: [] });
   useEffect(() => void pollPlayground(setState), []);

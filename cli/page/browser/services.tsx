@@ -22,6 +22,7 @@ interface ServicesProps {
   readonly total: number;
 }
 
+/** The card with the table of the Services that match the search. */
 export function Services({ services, total }: ServicesProps): JSX.Element {
   const sorted = services.toSorted(
     (a, b) => ORDER[a.severity ?? "good"] - ORDER[b.severity ?? "good"],
@@ -85,6 +86,7 @@ function Row({ service }: { readonly service: MapService }): JSX.Element {
   );
 }
 
+/** Shows the state of a Service, such as "Reachable", in its color. */
 export function ServiceState({ service }: { readonly service: MapService }): JSX.Element {
   return <span class={`state ${toneOfService(service)}`}>{STATES[service.state]}</span>;
 }

@@ -5,6 +5,7 @@ import { Card, formatDuration, Link, Time, useShowMore, useNow } from "./layout.
 
 const HOUR_MS = 3_600_000;
 
+/** The card with the recent failovers and handovers, the newest first. */
 export function Timeline({ incidents }: { readonly incidents: readonly Incident[] }): JSX.Element {
   const [shown, more] = useShowMore(incidents, 4);
   return (

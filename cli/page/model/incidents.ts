@@ -17,14 +17,14 @@ export interface Incident {
   readonly moves: readonly Pick<TimelineEntry, "service" | "to">[];
 }
 
-/** Moves that are further apart belong to different incidents (milliseconds). */
+/** The longest pause between two moves of the same incident. */
 const SAME_INCIDENT_MS = 3_000;
 const MAX_INCIDENTS = 50;
 const FAILOVER = "LeaderDead";
 
 /**
- * The timeline and the result both have the newest entry first. Initial elections are left out,
- * because they aren't moves.
+ * Groups the leader changes of all Services into incidents. The timeline and the result both have
+ * the newest entry first. The first election of a VIP is left out, because it isn't a move.
  */
 export function incidentsOf(timeline: readonly TimelineEntry[]): Incident[] {
   const moves = timeline.filter(({ from, reason }) => from !== undefined || reason === FAILOVER);

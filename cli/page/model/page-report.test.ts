@@ -25,7 +25,7 @@ describe("the summary", () => {
       "1 of 6 Services has an error.",
       { ...healthy, services: [...healthy.services, service("new")] },
     ],
-    // Their pods on the node that is down still count as ready.
+    // These Services have pods on the down node that still count as ready.
     [
       "error",
       "5 of 5 Services have an error. node1 is down.",

@@ -9,35 +9,38 @@ import { timelineOf } from "../../../lib/diagnosis/view/timeline.ts";
 import { type Incident, incidentsOf } from "./incidents.ts";
 import { compareNaturally, type Router, routersOf } from "./routers.ts";
 
+/** The state of the whole cluster, as the server sends it to the browser in JSON. */
 export interface PageReport {
   /** The name of the kubeconfig's context. */
   readonly cluster: string;
   /** Whether the API server answers. If not, the report may be out of date. */
   readonly isConnected: boolean;
-  /** The user can pull the plugs of nodes. */
+  /** Whether the cluster is the playground, a demo in which the user can turn nodes off and on. */
   readonly isPlayground: boolean;
-  /** Errors first. */
+  /** Everything that is wrong, with errors before warnings. */
   readonly problems: readonly Problem[];
   readonly singleNodeServices: ClusterReport["singleNodeServices"];
   readonly routers: readonly Router[];
-  /** In natural order: node2 comes before node10. */
+  /** The nodes in natural order: node2 comes before node10. */
   readonly nodes: readonly MapNode[];
   readonly services: readonly MapService[];
   readonly pools: readonly PoolReport[];
-  /** The newest first. */
+  /** The recent failovers and handovers, the newest first. */
   readonly incidents: readonly Incident[];
 }
 
+/** What the page's map shows about a node. */
 export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" | "obstacle"> {
   /** The node's InternalIP. */
   readonly address: string | undefined;
   readonly isDown: boolean;
   /** When the speakers found that the node is down (RFC 3339). */
   readonly downSince?: string;
-  /** One of its BGP sessions isn't established. */
+  /** Whether one of the node's BGP sessions isn't established. */
   readonly hasBrokenSession: boolean;
 }
 
+/** What the page's map and table show about a Service. */
 export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "state" | "health"> {
   /** "namespace/name". */
   readonly name: string;
@@ -49,6 +52,7 @@ export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "
   readonly severity?: Problem["severity"];
 }
 
+/** Diagnoses the cluster, and arranges the result for the page. */
 export function pageReportOf(
   view: ClusterView,
   connection: Pick<PageReport, "cluster" | "isConnected" | "isPlayground">,
@@ -86,8 +90,9 @@ function nodesOf({ nodes, sessions }: ClusterReport, { snapshot }: ClusterView):
       ready,
       speaker,
       address: addresses.get(name),
-      // In some clusters, the speakers don't watch each other. So a node also counts as down if
-      // Kubernetes says that neither the node nor its speaker is ready.
+      // The speakers may be unable to report a failed node, for example without the CRD of
+      // SpeakerStatus. So a node also counts as down if Kubernetes says that neither the node nor
+      // its speaker is ready.
       isDown: down !== undefined || (!ready && speaker !== "ready"),
       hasBrokenSession: broken.has(name),
       ...(down === undefined ? {} : { downSince: down.since }),

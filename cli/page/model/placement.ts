@@ -1,8 +1,10 @@
-/** Which VIP is drawn in which node, and what a search leaves of the map. */
+/** Decides which VIP the map draws in which node, and which nodes and Services match a search. */
 import type { MapService, PageReport } from "./page-report.ts";
 
+/** How a node announces a VIP. */
 export type Protocol = "layer2" | "bgp";
 
+/** The name that the page shows for each protocol. */
 export const PROTOCOL_NAMES = { layer2: "Layer 2", bgp: "BGP" } as const;
 
 /** One address of a Service, as one node announces it. */
@@ -37,8 +39,9 @@ export function nodesOf({ leader, bgpNodes }: MapService): string[] {
 }
 
 /**
- * Keeps the Services that match every word, and the nodes that announce them. A word that matches
- * no Service's name, address, pool, or state selects nodes by their name instead.
+ * Filters the report by the text in the search field. Keeps the Services that match every word, and
+ * the nodes that announce them. A word that matches no Service's name, address, pool, or state
+ * selects nodes by their name instead.
  */
 export function search(report: PageReport, query: string): PageReport {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);

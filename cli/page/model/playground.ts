@@ -1,10 +1,11 @@
 /**
- * A cluster that the page may break. Only with a playground does the page show the buttons that
- * pull a node's plug and the chart of the client's requests, and only then does it accept a POST.
+ * A demo cluster whose nodes the page may turn off and on. Only with a playground does the page
+ * show the power buttons and the chart of a client's requests, and only then does its server accept
+ * a POST.
  */
 export interface Playground {
   /**
-   * Cuts the power of a node.
+   * Turns off the power of a node.
    *
    * @throws Error with a sentence for the page, for example if there is no such node
    */
@@ -15,18 +16,19 @@ export interface Playground {
    * @throws Error as `unplug` does
    */
   plugIn(node: string): Promise<void>;
-  /** The present state. The page calls this several times per second. */
+  /** Returns the present state. The page asks for it several times per second. */
   state(): PlaygroundState;
 }
 
+/** Which nodes of the playground are off, and how its client's requests have fared. */
 export interface PlaygroundState {
   /** Names of the nodes without power. */
   readonly unplugged: readonly string[];
-  /** The last 60 seconds, the oldest first. */
+  /** The client's requests of the last 60 seconds, the oldest first. */
   readonly requests: readonly RequestBucket[];
 }
 
-/** The requests that the client started within 100 milliseconds. */
+/** How many of the requests that the client started within 100 milliseconds worked and failed. */
 export interface RequestBucket {
   /** The start of the 100 milliseconds (Unix milliseconds). */
   readonly at: number;

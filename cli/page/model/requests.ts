@@ -7,7 +7,10 @@ export const BAR_MS = 500;
 /** Failures with a longer pause between them are separate outages (milliseconds). */
 const SAME_OUTAGE_MS = 1_000;
 
-/** From the first to the last bucket with a failure (Unix milliseconds). */
+/**
+ * A period in which requests failed: from the start of the first bucket with a failure to the end
+ * of the last one (Unix milliseconds).
+ */
 export interface Outage {
   readonly start: number;
   readonly end: number;
@@ -25,11 +28,15 @@ export function outagesOf(buckets: readonly RequestBucket[]): Outage[] {
   return outages;
 }
 
+/** The time in the middle of an outage, where the chart puts its label. */
 export function middleOf({ start, end }: Outage): number {
   return (start + end) / 2;
 }
 
-/** Leaves out each outage whose middle is within `distanceMs` of a longer one that stays. */
+/**
+ * Selects the outages that get a label on the chart, so that no labels overlap. Of outages whose
+ * middles are within `distanceMs` of each other, the longest is kept.
+ */
 export function outagesToLabel(outages: readonly Outage[], distanceMs: number): Outage[] {
   const lengthOf = ({ start, end }: Outage): number => end - start;
   const kept: Outage[] = [];
@@ -41,12 +48,13 @@ export function outagesToLabel(outages: readonly Outage[], distanceMs: number): 
   return kept;
 }
 
-/** Sums up the buckets of each bar. */
+/** Merges the buckets into one for each bar of the chart. */
 export function barsOf(buckets: readonly RequestBucket[]): RequestBucket[] {
   const byBar = Map.groupBy(buckets, ({ at }) => at - (at % BAR_MS));
   return [...byBar].map(([at, ofBar]) => ({ at, ...totalOf(ofBar) }));
 }
 
+/** Adds up the answered and the failed requests of the buckets. */
 export function totalOf(buckets: readonly RequestBucket[]): Omit<RequestBucket, "at"> {
   return {
     ok: buckets.reduce((sum, { ok }) => sum + ok, 0),

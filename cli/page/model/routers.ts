@@ -4,21 +4,29 @@ import { matchesAny } from "../../../lib/config/label-selector.ts";
 import type { ClusterParts } from "../../../lib/diagnosis/cluster/cluster-info.ts";
 import type { SessionStatus } from "../../../lib/status/parse-statuses.ts";
 
+/** A BGP router, with the BGPPeers that configure it and its sessions with the nodes. */
 export interface Router {
-  /** Its address or interface, and the VRF if there is one. Unique. */
+  /**
+   * The router's address or interface, and the VRF if there is one. No two routers have the same
+   * name.
+   */
   readonly name: string;
   /** Names of the BGPPeers that point to this router. */
   readonly peers: readonly string[];
-  /** A number, "internal", or "external". Undefined if no BGPPeer is left. */
+  /** The router's AS number, "internal", or "external". Undefined if its BGPPeers were deleted. */
   readonly asn: string | undefined;
-  /** In the order of the nodes. */
+  /** The router's BGP sessions, sorted by node. */
   readonly sessions: readonly SessionStatus[];
 }
 
-/** The order in which node2 comes before node10. */
+/** Compares names so that numbers sort by their value: node2 comes before node10. */
 export const compareNaturally = new Intl.Collator("en", { numeric: true }).compare;
 
-/** @param down names of the nodes that are down */
+/**
+ * Returns each router that a BGPPeer or a BGP session names, sorted by name.
+ *
+ * @param down names of the nodes that are down
+ */
 export function routersOf(parts: ClusterParts, down: ReadonlySet<string>): Router[] {
   const peers = Map.groupBy(parts.bgp.peers.values(), (peer) =>
     nameOf(describePeer(peer), peer.vrf),
@@ -41,7 +49,10 @@ function nameOf(address: string, vrf: string | undefined): string {
   return vrf === undefined ? address : `${address} in ${vrf}`;
 }
 
-/** The BGPSessionStates of a node that is down get deleted, so its sessions come from BGPPeers. */
+/**
+ * Returns the sessions that the down nodes would have, in the state Unknown. They're derived from
+ * the BGPPeers, because the BGPSessionStates of a down node get deleted.
+ */
 function lostSessions({ nodes, bgp }: ClusterParts, down: ReadonlySet<string>): SessionStatus[] {
   return nodes
     .filter(({ name }) => down.has(name))

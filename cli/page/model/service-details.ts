@@ -13,25 +13,33 @@ import { reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 
+/** What the page's side panel shows about the selected Service. */
 export interface ServiceDetails extends ServiceReport {
   /** What `doctor` reports about the Service, and about the objects that the Service depends on. */
   readonly problems: readonly Problem[];
-  /** For example "80/TCP". */
+  /** The Service's ports, each in the form "80/TCP". */
   readonly ports: readonly string[];
-  /** `externalTrafficPolicy: Local`: a node forwards only to its own pods. */
+  /**
+   * Whether the Service has `externalTrafficPolicy: Local`, so a node forwards only to its own
+   * pods.
+   */
   readonly isLocal: boolean;
   readonly pods: readonly PodEndpoint[];
   /** The node that takes over if the leader fails. */
   readonly backup?: string;
 }
 
+/** One pod of a Service, as its EndpointSlice lists it. */
 export interface PodEndpoint {
   readonly address: string;
   readonly node: string | undefined;
   readonly isReady: boolean;
 }
 
-/** Undefined if Herald doesn't handle a Service with this "namespace/name". */
+/**
+ * Returns the details of the Service with this "namespace/name". Undefined if Herald doesn't handle
+ * such a Service.
+ */
 export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetails | undefined {
   const entry = view.services.get(name);
   if (entry === undefined) return undefined;

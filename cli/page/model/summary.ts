@@ -7,12 +7,16 @@ import type { MapNode, MapService, PageReport } from "./page-report.ts";
 /** The color of a state. */
 export type Tone = "good" | "untested" | "warning" | "error";
 
+/** The text and the color of the page's headline. */
 export interface Summary {
   readonly tone: Tone;
   readonly title: string;
 }
 
-/** Leads with Services that don't work, then nodes that are down, then the rest. */
+/**
+ * Sums up the cluster for the page's headline. Services with an error are named first, then nodes
+ * that are down, and then the rest.
+ */
 export function summaryOf({ services, nodes, problems }: PageReport): Summary {
   const broken = services.filter(({ severity }) => severity === "error").length;
   const down = nodes.filter(({ isDown }) => isDown).map(({ name }) => name);
@@ -38,14 +42,15 @@ function describeServices(services: PageReport["services"]): string {
   return `${listOf(countStates(services), Infinity)}.`;
 }
 
-/** Only a Service that a test has reached is green. */
+/** Returns the color of a Service. It's green only if a connection test has reached the Service. */
 export function toneOfService({ severity, health }: MapService): Tone {
   return severity ?? (health === "works" ? "good" : "untested");
 }
 
+/** Problems with the same severity, reason, and kind of subject. A group is never empty. */
 export type ProblemGroup = [Problem, ...Problem[]];
 
-/** Problems of the same kind, in the order of their first appearance. */
+/** Groups similar problems, in the order of their first appearance. */
 export function groupProblems(problems: readonly Problem[]): ProblemGroup[] {
   const groups = Map.groupBy(
     problems,
@@ -55,11 +60,15 @@ export function groupProblems(problems: readonly Problem[]): ProblemGroup[] {
   return [...groups.values()] as ProblemGroup[];
 }
 
-/** "namespace/name" for a Service, and the name for anything else. */
+/**
+ * Returns the name of a problem's subject: "namespace/name" for a Service, and the plain name for
+ * anything else.
+ */
 export function subjectName({ subject: { kind, namespace, name } }: Problem): string {
   return kind === "Service" ? `${namespace}/${name}` : name;
 }
 
+/** Returns the label and the color that the page shows for a node, such as "Down" in red. */
 export function nodeStateOf(node: MapNode): { readonly tone: Tone; readonly label: string } {
   if (node.isDown) return { tone: "error", label: "Down" };
   if (node.speaker !== "ready") return { tone: "warning", label: "No speaker" };

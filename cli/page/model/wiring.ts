@@ -13,19 +13,29 @@ export interface Wire {
   readonly isOnPath: boolean;
 }
 
+/** The anchor of the box that stands for the local layer 2 network. */
 export const NETWORK_ANCHOR = "network";
-/** The frame around all nodes. */
+/** The anchor of the frame around all nodes. */
 export const ALL_NODES_ANCHOR = "nodes";
 
+/**
+ * Returns the anchor of a router, a node, or a node's pods. An anchor is the name by which a wire
+ * refers to an element of the map, which has it in its attribute `data-anchor`.
+ */
 export function anchorOf(kind: "router" | "node" | "pods", name: string): string {
   return `${kind} ${name}`;
 }
 
+/** Whether an L2Advertisement includes any pool, so that the map shows the local network. */
 export function usesLayer2({ pools }: PageReport): boolean {
   return pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
 }
 
-/** One wire for each BGP session, and one from the local network to each node. */
+/**
+ * Returns the wires that lead to the nodes: one for each BGP session, and one from the local
+ * network to each node. `path` has the details of the selected Service, whose wires are
+ * highlighted.
+ */
 export function uplinksOf(report: PageReport, path?: ServiceDetails): Wire[] {
   const shown = new Set(report.nodes.map(({ name }) => anchorOf("node", name)));
   const wires = [
@@ -35,7 +45,10 @@ export function uplinksOf(report: PageReport, path?: ServiceDetails): Wire[] {
   return wires.filter(({ to }) => shown.has(to));
 }
 
-/** The wires of `uplinksOf`, with the established sessions of one router as the path. */
+/**
+ * Returns the wires that lead to the nodes, with the established sessions of one router
+ * highlighted.
+ */
 export function uplinksThrough(report: PageReport, router: string): Wire[] {
   const from = anchorOf("router", router);
   return uplinksOf(report).map((wire) => ({ ...wire, isOnPath: wire.isUp && wire.from === from }));
@@ -84,7 +97,10 @@ export function podWiresOf({ pods, isLocal }: ServiceDetails, entries: readonly 
   );
 }
 
-/** One wire from each source to the frame of all nodes, for nodes that fill several rows. */
+/**
+ * Merges the uplinks into one wire from each router or network to the frame around all nodes. The
+ * map uses that when the nodes fill several rows.
+ */
 export function bundleUplinks(uplinks: readonly Wire[]): Wire[] {
   return [...Map.groupBy(uplinks, ({ from }) => from)].map(([from, wires]) => ({
     from,

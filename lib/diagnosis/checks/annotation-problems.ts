@@ -1,4 +1,4 @@
-/** Requests of Services that have no effect, because they are misspelled or misplaced. */
+/** Checks for Service annotations that have no effect, because they're misspelled or misplaced. */
 
 import {
   ANNOTATIONS_READ,
@@ -13,6 +13,10 @@ import type { ClusterView } from "../view/cluster-view.ts";
 
 const MAY_MOVE = "If it requests another IP or pool, the Service's address then changes.";
 
+/**
+ * Returns a warning for an unknown annotation, for an annotation that was written as a label, and
+ * for a preferred node that doesn't exist.
+ */
 export function annotationProblems({ snapshot: { services, nodes } }: ClusterView): Problem[] {
   const nodeNames = new Set(nodes.map(({ metadata }) => metadata.name));
   return services.flatMap(({ metadata }) => {

@@ -1,4 +1,4 @@
-/** Errors in Herald's custom resources. */
+/** Checks for errors in Herald's custom resources, such as IPAddressPools and BGPPeers. */
 
 import { shell } from "../../shell-command.ts";
 import { fieldsOf, textOf } from "../../status/parse-statuses.ts";
@@ -7,6 +7,10 @@ import type { ClusterView } from "../view/cluster-view.ts";
 
 const EFFECT = "Herald skips what is invalid, and applies the rest.";
 
+/**
+ * Returns one error for each invalid resource. If all resources are valid, returns the errors that
+ * the controller and the speakers report in their ConfigurationStates.
+ */
 export function configurationProblems({
   errors,
   snapshot: { namespace, configurationStates },

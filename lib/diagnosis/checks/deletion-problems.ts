@@ -1,12 +1,19 @@
-/** Services that were deleted, but stay because of a finalizer. Herald sets none. */
+/**
+ * Checks for Services that were deleted, but stay because of a finalizer. Herald itself sets no
+ * finalizer.
+ */
 import { namespacedNameOf } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-/** A running controller usually removes its finalizer well within this time (milliseconds). */
+/**
+ * How long a deletion may take before it's reported. A running controller usually removes its
+ * finalizer well within this time. A shorter time would report ordinary deletions.
+ */
 const STUCK_AFTER_MS = 30_000;
 
+/** Returns a warning for each of Herald's Services that still exists long after its deletion. */
 export function deletionProblems({ snapshot, services }: ClusterView): Problem[] {
   return [...services.values()].flatMap(({ object: { metadata } }): Problem[] => {
     const { deletionTimestamp } = metadata;

@@ -61,7 +61,11 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
 describe("a node that advertised a route, and has been down for 3 s", () => {
   const bfd = { bfdProfile: "fast" };
 
-  /** @param status of another node's session with the same router */
+  /**
+   * Diagnoses the cluster with these fields in the BGPPeer.
+   *
+   * @param status fields in the status of another node's session with the same router
+   */
   function reportWith(peer: object, status: object, objects: object = {}): ClusterReport {
     const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: "10.0.0.254", ...peer };
     return explainCluster(

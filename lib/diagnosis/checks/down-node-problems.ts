@@ -1,4 +1,4 @@
-/** Nodes that the speakers report as down or unreachable. */
+/** Checks for nodes that the speakers report as down or unreachable. */
 
 import { shell } from "../../shell-command.ts";
 import type { Problem } from "../problem.ts";
@@ -9,6 +9,10 @@ import { countOf, listOf } from "../wording.ts";
 
 const NO_MARKS = "Herald marks no pod as not ready while more than half of the nodes are down.";
 
+/**
+ * Returns one problem for all nodes that are down, and a warning for each node that is Ready, but
+ * doesn't answer the other nodes.
+ */
 export function downNodeProblems(view: ClusterView, services: readonly ServiceReport[]): Problem[] {
   return [...aboutDownNodes(view, services), ...view.unreachableNodes.map(aboutUnreachableNode)];
 }
@@ -28,7 +32,10 @@ function aboutUnreachableNode(name: string): Problem {
   };
 }
 
-/** One finding for all nodes that are down. It's an error while clients are affected. */
+/**
+ * Returns one problem for all nodes that are down. It's an error while connections still go to such
+ * a node, through its ready pods or its BGP routes, and otherwise a warning.
+ */
 function aboutDownNodes(view: ClusterView, services: readonly ServiceReport[]): Problem[] {
   const down = [...view.downNodes.keys()].toSorted();
   if (down.length === 0) return [];

@@ -1,4 +1,7 @@
-/** Services that list an IP of a pool in `spec.externalIPs`, and expect Herald to announce it. */
+/**
+ * Checks for Services that list an IP of a pool in `spec.externalIPs`. Their users may expect
+ * Herald to announce the IP, but it doesn't.
+ */
 
 import { namespacedNameOf } from "../../kube/objects.ts";
 import { formatIpAddress, rangeContains } from "../../net/ip-address.ts";
@@ -6,6 +9,10 @@ import { externalIpsOf } from "../../placement/external-ips.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
+/**
+ * Returns a warning for each Service with an external IP that is in a pool, and that no Service has
+ * as its load balancer IP.
+ */
 export function externalIpProblems({ snapshot: { services }, cluster }: ClusterView): Problem[] {
   const pools = [...cluster.parts.config.pools.values()];
   const assigned = new Set(

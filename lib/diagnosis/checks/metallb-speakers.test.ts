@@ -16,7 +16,7 @@ function metalLb(nodeName: string, labels: Record<string, string> = CHART, ready
   };
 }
 
-/** The command for each reason. */
+/** Diagnoses a cluster with these pods, and returns each problem's command by its reason. */
 function advice(pods: readonly Pod[]): Record<string, string | undefined> {
   const { problems } = explainCluster(snapshotWith({ pods }));
   return Object.fromEntries(problems.map(({ reason, command }) => [reason, command]));

@@ -1,6 +1,6 @@
 /**
- * During a switch from MetalLB, its speakers must keep running until all of Herald's speakers are
- * ready. Then they must be deleted.
+ * Checks for MetalLB's speakers. During a switch from MetalLB, they must keep running until all of
+ * Herald's speakers are ready. Then they must be deleted.
  */
 import { isMetalLbController, isMetalLbSpeaker } from "../../kube/metallb-pods.ts";
 import type { Pod } from "../../kube/objects.ts";
@@ -9,7 +9,8 @@ import { isReady, heraldPodsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
 
 /**
- * Says whether to keep or to delete MetalLB's DaemonSet. Undefined if none of its pods is left.
+ * Returns a warning that says whether to keep or to delete MetalLB's speaker DaemonSet. Undefined
+ * if none of its pods is left.
  *
  * @param pods all pods in Herald's namespace
  */

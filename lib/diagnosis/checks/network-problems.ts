@@ -1,4 +1,7 @@
-/** What speakers report about their nodes, and other programs that write the status of Services. */
+/**
+ * Checks for the network faults that speakers report about their nodes, and for other programs that
+ * overwrite what Herald writes into Services.
+ */
 import { splitKey } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import {
@@ -13,11 +16,18 @@ import { fieldsOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
+/**
+ * Reports speakers that can't reach other speakers or have a problem with their nftables rules, and
+ * Services that another program has recently overwritten.
+ */
 export function networkProblems(view: ClusterView): Problem[] {
   return [...reportedBySpeakers(view), ...overwrittenServices(view)];
 }
 
-/** The speaker that reaches the fewest others comes first, because it's the likely cause. */
+/**
+ * Returns a warning for each fault in the SpeakerStatuses. The speaker that reaches the fewest
+ * other speakers comes first, because its node is the likely cause.
+ */
 function reportedBySpeakers({ cluster: { reports } }: ClusterView): Problem[] {
   const worstFirst = [...reports.byNode].sort(
     ([, a], [, b]) => (b.unreachableNodes?.length ?? 0) - (a.unreachableNodes?.length ?? 0),
@@ -35,7 +45,7 @@ function overwrittenServices({ snapshot, services }: ClusterView): Problem[] {
   const state = snapshot.configurationStates.find(
     ({ metadata }) => metadata.name === CONTROLLER_STATE,
   );
-  // The CRD's schema guarantees the shape.
+  // The cast is safe, because the CRD's schema guarantees the shape of this field.
   const overwritten = (fieldsOf(state?.status)["contestedServices"] ?? []) as ContestedService[];
   return overwritten
     .filter(({ at }) => Date.parse(snapshot.at) - Date.parse(at) <= CONTESTED_ENTRY_TTL_MS)

@@ -8,7 +8,7 @@ import { problemsOf } from "../summary/report-fake.ts";
 
 const NODES = ["node1", "node2", "node3"];
 
-/** These nodes warn about the address of default/web. */
+/** Returns the SpeakerStatuses in which these nodes warn about the address of default/web. */
 function warned(reason: PoolWarning["reason"], ...nodes: string[]): Partial<Snapshot> {
   const poolWarnings = [{ pool: "pool", reason, address: "10.0.0.1" }];
   return { speakerStatuses: nodes.map((name) => speakerStatus(name, { poolWarnings })) };

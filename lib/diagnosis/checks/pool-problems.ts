@@ -1,7 +1,4 @@
-/**
- * Pools that are full or that no advertisement includes, and the warnings that speakers write about
- * pools.
- */
+/** Checks the IPAddressPools. */
 
 import { matchesAny } from "../../config/label-selector.ts";
 import { isUsableForLayer2 } from "../../placement/eligibility.ts";
@@ -15,6 +12,10 @@ import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
+/**
+ * Warns if there is no pool, if a pool is full, or if no advertisement includes a pool. Also passes
+ * on the speakers' warnings about pools, for example that a pool contains a node's own address.
+ */
 export function poolProblems(
   view: ClusterView,
   pools: readonly PoolReport[],
@@ -52,7 +53,8 @@ export function poolProblems(
       });
     }
     for (const warning of warningsAbout(pool, view, services)) {
-      // A warning about networks can also be fixed with another advertisement.
+      // Suggest editing the pool only if it contains a wrong address. A warning about the pool's
+      // network can also be fixed with another advertisement.
       const command = warning.reason.endsWith("InPool") ? { command: edit } : {};
       const fault = describePoolWarning(warning, warning.node);
       problems.push({ severity: "warning", subject, ...fault, ...command });
@@ -61,7 +63,10 @@ export function poolProblems(
   });
 }
 
-/** The warnings of the speakers about the pool. Each speaker knows only its own subnets. */
+/**
+ * Returns those of the speakers' warnings about the pool that matter for the whole cluster. Each
+ * speaker knows only its own subnets, so it can warn of a pool that other nodes announce well.
+ */
 function warningsAbout(
   pool: PoolReport,
   { cluster }: ClusterView,

@@ -393,7 +393,8 @@ describe("problems", () => {
         ({ state }) => state,
       ),
     ).toEqual(["reachable"]);
-    // Once a controller has reported, its class counts.
+    // Once a controller has reported its settings, its loadBalancerClass counts, and not the
+    // speakers'.
     expect(
       problemsOf({
         services,

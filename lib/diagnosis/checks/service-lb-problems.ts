@@ -1,6 +1,6 @@
 /**
- * ServiceLB, the load balancer that is built into k3s and RKE2. It creates a DaemonSet for each
- * Service that it handles, and labels it with the Service's name and namespace. See
+ * Checks for ServiceLB, the load balancer that is built into k3s and RKE2. It creates a DaemonSet
+ * for each Service that it handles, and labels it with the Service's name and namespace. See
  * `newDaemonSet` in pkg/cloudprovider/servicelb.go of github.com/k3s-io/k3s.
  */
 import { type KubeObject, namespacedNameOf } from "../../kube/objects.ts";
@@ -8,6 +8,7 @@ import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
 
+/** How to turn off ServiceLB in each distribution that has it. */
 const DISTRIBUTIONS = {
   k3s:
     "Add servicelb to the list 'disable' in /etc/rancher/k3s/config.yaml on every server, " +
@@ -17,6 +18,10 @@ const DISTRIBUTIONS = {
     "and restart RKE2.",
 } as const;
 
+/**
+ * Reports that ServiceLB runs: as an error if it handles a Service that Herald handles too, and
+ * otherwise as a warning.
+ */
 export function serviceLbProblems({ environment, services }: ClusterView): Problem[] {
   return Object.entries(DISTRIBUTIONS).flatMap(([distribution, nextStep]): Problem[] => {
     const all = (environment?.systemDaemonSets ?? []).filter(
@@ -27,7 +32,8 @@ export function serviceLbProblems({ environment, services }: ClusterView): Probl
     if (first === undefined) return [];
     const { namespace, name } = namespacedNameOf(first.metadata);
     const names = listOf(handledByBoth.map((each) => serviceOf(each, distribution)));
-    // Its `onChangeEndpointSlice` and `updateStatus` don't read a Service's class.
+    // ServiceLB can harm even the Services that it doesn't handle, because its functions
+    // `onChangeEndpointSlice` and `updateStatus` don't read a Service's class.
     const effect =
       handledByBoth.length > 0
         ? `also handles ${names}. It and Herald overwrite each other's IP addresses.`
@@ -45,7 +51,10 @@ export function serviceLbProblems({ environment, services }: ClusterView): Probl
   });
 }
 
-/** "namespace/name", or "/" if the DaemonSet isn't ServiceLB's. */
+/**
+ * Returns the "namespace/name" of the Service for which ServiceLB has created this DaemonSet, or
+ * "/" if the DaemonSet isn't ServiceLB's.
+ */
 function serviceOf({ metadata: { labels = {} } }: KubeObject, distribution: string): string {
   const prefix = `svccontroller.${distribution}.cattle.io`;
   return `${labels[`${prefix}/svcnamespace`] ?? ""}/${labels[`${prefix}/svcname`] ?? ""}`;

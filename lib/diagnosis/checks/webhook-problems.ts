@@ -1,10 +1,10 @@
-/** Admission webhooks that MetalLB has left behind. */
+/** Checks for admission webhooks that MetalLB has left behind. */
 import type { ValidatingWebhookConfiguration } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import type { Problem } from "../problem.ts";
 import { listOf } from "../wording.ts";
 
-/** The webhooks of the chart's templates/webhooks.yaml, and the Service that they call. */
+/** The names of Herald's own webhooks, as in the chart's templates/webhooks.yaml. */
 const HERALDS_WEBHOOKS = [
   "bfdprofile",
   "bgpadvertisement",
@@ -16,8 +16,9 @@ const HERALDS_WEBHOOKS = [
 const HERALDS_SERVICE = "metallb-webhook-service";
 
 /**
- * Reports the webhooks named *.metallb.io that aren't Herald's. One object can have both kinds,
- * because Herald's has the same name as MetalLB's, and Kubernetes merges their lists.
+ * Reports the webhooks named *.metallb.io that aren't Herald's. One ValidatingWebhookConfiguration
+ * can have both Herald's and MetalLB's webhooks, because both install an object of the same name,
+ * and Kubernetes merges the two lists.
  */
 export function foreignWebhooks({
   metadata: { name, labels },

@@ -15,32 +15,39 @@ import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { type RouteStatus, routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
 import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
 
+/** The parsed objects from which a `ClusterInfo` is built. */
 export interface ClusterParts {
   /** Herald's own namespace. */
   readonly namespace: string;
   readonly nodes: readonly NodeInfo[];
   /** Names of the nodes that Kubernetes reports as not ready, or that are known to be down. */
   readonly notReady: ReadonlySet<string>;
-  /** Without the resources that have errors. */
+  /** The pools and L2Advertisements, without the resources that have errors. */
   readonly config: Config;
   readonly bgp: BgpConfig;
-  /** The controller doesn't watch BGPPeers, so its `bgp` has none. */
+  /**
+   * Set if `bgp.peers` is empty only because nobody has read the BGPPeers. That's so in the
+   * controller, which doesn't watch them.
+   */
   readonly arePeersUnknown?: true;
   readonly sessions: readonly SessionStatus[];
   readonly speakers: SpeakerSummary;
   readonly speakerStatuses: readonly CustomResource[];
-  /** By IP. */
+  /** For each IP, the Services that use it without Herald, for example in `spec.externalIPs`. */
   readonly externalIpUsers: ReadonlyMap<string, readonly ExternalIpUser[]>;
-  /** See `localSharersOf`. */
-  readonly localSharers: ReadonlyMap<string, readonly Sharer[]>;
+  /** For each IP, the Services with the policy Local that may share it, and their BGP routes. */
+  readonly localSharers: ReadonlyMap<string, readonly ServiceWithRoutes[]>;
 }
 
-interface Sharer {
+interface ServiceWithRoutes {
   readonly info: ServiceInfo;
   readonly routes: readonly RouteStatus[];
 }
 
-/** By IP: the Services with the policy Local that may share it, and their ServiceBGPStatuses. */
+/**
+ * Finds the Services that have BGP routes, have `externalTrafficPolicy: Local`, and allow others to
+ * share their IP. Returns them by IP, each with its routes.
+ */
 export function localSharersOf(
   services: readonly Service[],
   bgpStatuses: readonly CustomResource[],
@@ -50,10 +57,16 @@ export function localSharersOf(
   return localSharersByIp(infos.map((info) => ({ info, routes: routes.get(info.key) ?? [] })));
 }
 
-/** Build it once, and again after a change of one of its parts. */
+/**
+ * The cluster-wide state, with the indexes that the diagnosis of a Service needs. Build it once for
+ * all Services, and again after one of its parts has changed.
+ */
 export class ClusterInfo {
   readonly parts: ClusterParts;
-  /** The speakers use the same class to decide which nodes are eligible. */
+  /**
+   * Which advertisements apply to which nodes. The speakers use the same class to decide which
+   * nodes are eligible.
+   */
   readonly coverage: AdvertisementCoverage;
   readonly reports: SpeakerReports;
   readonly #sessions: ReadonlyMap<string, readonly SessionStatus[]>;
@@ -62,7 +75,8 @@ export class ClusterInfo {
     this.parts = parts;
     this.reports = speakerReportsOf(parts.speakerStatuses, parts.speakers, parts.notReady);
     this.#sessions = Map.groupBy(parts.sessions, ({ node }) => node);
-    // The candidates are the same on every node, so the diagnosis needs no node name.
+    // `node` is the name of a speaker's own node. A VIP's candidates don't depend on it, so the
+    // diagnosis leaves it empty.
     this.coverage = new AdvertisementCoverage(parts.config, parts.nodes, {
       ...parts.speakers.settings,
       node: "",

@@ -6,8 +6,9 @@ import type {
 } from "../../kube/objects.ts";
 import type { ClusterNetworks } from "../../placement/cluster-networks.ts";
 
+/** What the plugin has found in the rest of the cluster that can disturb Herald. */
 export interface Environment {
-  /** Herald's resources in other namespaces. */
+  /** Herald's custom resources, such as pools, that are in other namespaces and have no effect. */
   readonly misplaced: readonly { readonly kind: string; readonly object: KubeObject }[];
   /** The configuration file of kube-proxy, if it's in the ConfigMap of kubeadm. */
   readonly kubeProxy: string | undefined;
@@ -17,7 +18,10 @@ export interface Environment {
   readonly systemDaemonSets: readonly KubeObject[];
   readonly webhookConfigurations: readonly ValidatingWebhookConfiguration[];
   readonly lacksSpeakerStatusCrd: boolean;
-  /** Undefined if no controller marks pods, or if the user may not read them. */
+  /**
+   * The ValidatingAdmissionPolicies and their bindings. Undefined if no controller is set to mark
+   * the pods of failed nodes as not ready, or if the user may not read these objects.
+   */
   readonly admission?:
     | { readonly policies: readonly KubeObject[]; readonly bindings: readonly CustomResource[] }
     | undefined;

@@ -8,6 +8,7 @@ import type { SpeakerSettings, SpeakerStatus } from "../../status/speaker-status
 import type { Snapshot } from "./snapshot.ts";
 
 const NAMESPACE = "metallb-system";
+/** The time at which the fake snapshot was read. */
 export const NOW = "2026-01-01T12:00:00Z";
 /** An argument of another application's pods, which no output may contain. */
 export const OTHER_APP_SECRET = "license-key-of-a-stranger";
@@ -18,7 +19,7 @@ const CRASHING = {
   containerStatuses: [{ name: "controller", state: { waiting: { reason: "CrashLoopBackOff" } } }],
 };
 
-/** A healthy cluster, with these lists instead of its own. */
+/** Returns the snapshot of a healthy cluster. Each list in `changes` replaces the default one. */
 export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
   return {
     namespace: NAMESPACE,
@@ -56,7 +57,7 @@ export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
   };
 }
 
-/** A Service in the namespace default; without an address when none is given. */
+/** A Service of type LoadBalancer in the namespace default. Without `address`, it has no IP yet. */
 export function service(
   name: string,
   address?: string,
@@ -79,7 +80,10 @@ export function service(
   };
 }
 
-/** A Service that the controller has refused an address for this reason. */
+/**
+ * A Service without an IP, whose condition says that the controller has refused it one for
+ * `reason`.
+ */
 export function pendingService(
   name: string,
   reason: string,
@@ -91,12 +95,12 @@ export function pendingService(
   return { ...service(name, undefined, rest), status };
 }
 
-/** One ready pod of the Service on each of the nodes. */
+/** An EndpointSlice of the Service `name`, with one ready pod on each of the nodes. */
 export function endpoints(name: string, ...nodes: string[]): EndpointSlice {
   return sliceOf(name, nodes, true);
 }
 
-/** The same with pods that aren't ready. */
+/** An EndpointSlice of the Service `name`, with a pod that isn't ready on each of the nodes. */
 export function unreadyEndpoints(name: string, ...nodes: string[]): EndpointSlice {
   return sliceOf(name, nodes, false);
 }
@@ -117,6 +121,7 @@ function sliceOf(name: string, nodes: readonly string[], ready: boolean): Endpoi
   };
 }
 
+/** A Node with these labels and conditions. It's Ready unless `conditions` says otherwise. */
 export function node(
   name: string,
   labels: Record<string, string> = {},
@@ -133,7 +138,7 @@ export function node(
   };
 }
 
-/** A pod of Herald. */
+/** A pod of Herald's speaker or controller on this node. */
 export function pod(component: "speaker" | "controller", nodeName: string, phase = "Running"): Pod {
   return {
     metadata: {
@@ -168,7 +173,12 @@ export function resource(name: string, spec: object, status: object = {}): Custo
   return { metadata: { namespace: NAMESPACE, name }, spec, status };
 }
 
-/** @param result of the test from another node */
+/**
+ * The ServiceL2Status which says that `leader` announces the Service.
+ *
+ * @param reason why that node is the leader
+ * @param result the result of the connection test from another node
+ */
 export function l2Status(
   serviceName: string,
   leader: string,
@@ -198,6 +208,7 @@ export function l2Status(
   );
 }
 
+/** The ServiceBGPStatus which says that the node `from` announces the Service to these BGPPeers. */
 export function bgpStatus(serviceName: string, from: string, ...peers: string[]): CustomResource {
   return resource(
     `bgp-${serviceName}-${from}`,
@@ -206,7 +217,10 @@ export function bgpStatus(serviceName: string, from: string, ...peers: string[])
   );
 }
 
-/** An IPv4 session with the BGPPeer "router". `more` replaces fields of its status. */
+/**
+ * The BGPSessionState of an IPv4 session between the node `from` and the BGPPeer "router". `more`
+ * replaces fields of its status.
+ */
 export function session(
   from: string,
   bgpStatus: string,
@@ -239,11 +253,12 @@ export function reportsDown(reporter: string, ...down: string[]): CustomResource
   return resource(reporter, {}, { downNodes });
 }
 
+/** The SpeakerStatus object of the node `reporter`. */
 export function speakerStatus(reporter: string, status: SpeakerStatus): CustomResource {
   return resource(reporter, {}, status);
 }
 
-/** The SpeakerStatus of a speaker whose other settings are the defaults. */
+/** The SpeakerStatus of a speaker with these settings, and otherwise with the defaults. */
 export function statusWithSettings(
   reporter: string,
   settings: Partial<SpeakerSettings>,

@@ -51,6 +51,7 @@ export interface SnapshotLists {
   readonly namespaces: readonly Namespace[];
 }
 
+/** The state of a cluster at one moment: all the objects from which a diagnosis is made. */
 export interface Snapshot extends SnapshotLists {
   /** Herald's own namespace. */
   readonly namespace: string;
@@ -58,19 +59,20 @@ export interface Snapshot extends SnapshotLists {
   readonly at: string;
 }
 
+/** Where the objects for one list of a snapshot come from. */
 export interface SnapshotSource {
   readonly type: ResourceType<KubeObject>;
   /**
-   * `own`: only the objects in Herald's namespace. `named`: only the object whose name is that of
-   * Herald's namespace.
+   * Which objects of the type to list. `cluster`: all. `own`: only those in Herald's namespace.
+   * `named`: only the object whose name is that of Herald's namespace.
    */
   readonly scope: "cluster" | "own" | "named";
-  /** Clusters with MetalLB's CRDs don't have this kind. */
+  /** Set if the kind can be missing, because clusters with MetalLB's CRDs don't have it. */
   readonly isOptional?: true;
 }
 
 /**
- * Which objects to list.
+ * Returns the options of the list or watch request that reads the objects of a source.
  *
  * @param own Herald's namespace
  */
@@ -82,7 +84,7 @@ export function listOptionsOf(
   return scope === "own" ? { namespace: own } : { fieldSelector: `metadata.name=${own}` };
 }
 
-/** What to list for a snapshot. */
+/** The resource type and the scope of each list of a snapshot. */
 export const SNAPSHOT_SOURCES: Readonly<Record<keyof SnapshotLists, SnapshotSource>> = {
   services: { type: services, scope: "cluster" },
   endpointSlices: { type: endpointSlices, scope: "cluster" },

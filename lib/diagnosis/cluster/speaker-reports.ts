@@ -1,4 +1,4 @@
-/** The faults that speakers report in their SpeakerStatuses, indexed. */
+/** Reads what the speakers report in their SpeakerStatuses. */
 import { compareText } from "../../compare-text.ts";
 import type { CustomResource } from "../../kube/objects.ts";
 import type { SpeakerSummary } from "../../status/herald-pods.ts";
@@ -10,18 +10,26 @@ import {
   speakerStatusOf,
 } from "../../status/speaker-status.ts";
 
+/** The reports of all running speakers, indexed by VIP or by node. */
 export interface SpeakerReports {
-  /** By address. */
+  /** For each VIP that another host uses too, the conflict that a speaker has confirmed. */
   readonly conflicts: ReadonlyMap<string, AddressConflict>;
-  /** By address: the node that would lead the address if it had a usable interface. */
+  /** For each VIP without a usable interface on any node, the node that would lead it. */
   readonly withoutInterface: ReadonlyMap<string, string>;
   /** Everything that the speaker of a node reports, sorted by node. */
   readonly byNode: ReadonlyMap<string, SpeakerStatus>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
-  /** By address. `node` is the leader that reports the draining. */
+  /**
+   * The VIPs whose older connections still run through their former leader (connection draining),
+   * by address. `node` is the current leader, which reports that.
+   */
   readonly draining: ReadonlyMap<string, DrainingVip & { readonly node: string }>;
 }
 
+/**
+ * Indexes the SpeakerStatus objects, and leaves out those of nodes that have failed or have no
+ * speaker pod.
+ */
 export function speakerReportsOf(
   objects: readonly CustomResource[],
   speakers: SpeakerSummary,

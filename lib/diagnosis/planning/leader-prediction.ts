@@ -1,7 +1,7 @@
 /**
- * Predicts which node leads an address, with the speakers' order. Only speakers know their
- * interfaces, so the prediction assumes that the interfaces of all candidates suit the VIP equally
- * well.
+ * Predicts which node leads a VIP, with the same priorities as the speakers' election. Only
+ * speakers know their interfaces, so the prediction assumes that the interfaces of all candidates
+ * suit the VIP equally well.
  */
 import type { AddressRow } from "../../placement/address-table.ts";
 import type { Candidate } from "../../placement/eligibility.ts";
@@ -9,6 +9,7 @@ import { comparePriorities } from "../../placement/order.ts";
 import { rank } from "../../placement/rank.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 
+/** Addresses that always have the same leader, and the nodes that may lead them. */
 type Group = Pick<AddressRow, "group" | "candidates">;
 
 /** The candidates that can take an address now, because their speakers are ready. */
@@ -29,7 +30,10 @@ export function electedNode(row: Group, cluster: ClusterInfo, except?: string): 
   return firstOf({ ...row, candidates: able }, cluster, undefined);
 }
 
-/** The node that leads the group after any handover, if `leader` leads it now. */
+/**
+ * Predicts which node ends up with the group if `leader` leads it now: `leader` itself, or a node
+ * with a higher priority that preempts it.
+ */
 export function leaderAfterPreemption(
   row: Group,
   cluster: ClusterInfo,

@@ -4,6 +4,7 @@ import { splitKey } from "../../kube/objects.ts";
 import { shell, type ShellCommand } from "../../shell-command.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
+/** A Service, and the node that its annotation metallb.io/preferred-node names. */
 export interface Pin {
   /** "namespace/name". */
   readonly service: string;
@@ -11,8 +12,9 @@ export interface Pin {
 }
 
 /**
- * The pins that apply to a Service in layer 2 mode: its own, and those of the Services that move
- * with it. A tenant can write any text into the annotation, so it counts only if it names a node.
+ * Returns the pins that apply to a Service ("namespace/name") in layer 2 mode: its own, and those
+ * of the Services that share an address with it, and so move with it. A tenant can write any text
+ * into the annotation, so it counts only if it names an existing node.
  */
 export function pinsOf(key: string, { table, services, cluster }: ClusterView): Pin[] {
   const group = table.firstRowOf(key)?.group;
@@ -25,13 +27,16 @@ export function pinsOf(key: string, { table, services, cluster }: ClusterView): 
   });
 }
 
-/** @param key "namespace/name" */
+/** Returns the command that removes the preferred node of a Service ("namespace/name"). */
 export function unpinCommand(key: string): ShellCommand {
   const { namespace, name } = splitKey(key);
   return shell`kubectl annotate service ${name} --namespace ${namespace} ${PREFERRED_NODE}-`;
 }
 
-/** Why the leader keeps these addresses if one of them is its own. Undefined otherwise. */
+/**
+ * If one of these VIPs is also an IP address of the leader's node itself, returns a sentence which
+ * says that it can't move. Otherwise, returns undefined.
+ */
 export function whyNodeAddressStays(
   leader: string,
   addresses: readonly string[],

@@ -7,8 +7,8 @@ import { planRebalance } from "./rebalance.ts";
 const PREFERRED = { annotations: { "metallb.io/preferred-node": "node1" } };
 
 /**
- * Services s0, s1, ... that these nodes lead, in a cluster with three nodes. Returns "service to
- * node" for each move.
+ * Plans a rebalance for a cluster with three nodes and the Services s0, s1, ..., which the given
+ * nodes lead. Returns "service to node" for each move.
  */
 function movesOf(
   leaders: readonly string[],

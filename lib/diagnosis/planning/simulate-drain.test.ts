@@ -10,7 +10,7 @@ import {
 } from "../cluster/snapshot-fake.ts";
 import { type PredictedMove, simulateDrain } from "./simulate-drain.ts";
 
-/** "web: node1 -> node2, ..." and the sentence. */
+/** Formats each move as a line with its Service, its two nodes, and its message. */
 function textOf(moves: readonly PredictedMove[]): string[] {
   return moves.map(
     ({ service: key, from, to = "no node", message }) =>

@@ -19,6 +19,10 @@ export interface PredictedMove {
   readonly message: string;
 }
 
+/**
+ * Predicts the effect of draining and stopping the node on each Service that it leads, or that it
+ * alone announces over BGP. The moves that the drain causes come before those that the stop causes.
+ */
 export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[] {
   const now = viewOf(snapshot);
   const drained = viewOf({
@@ -33,7 +37,8 @@ export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[]
   const early: PredictedMove[] = [];
   const late: PredictedMove[] = [];
   for (const [group, entries] of led) {
-    // All rows of a group have the same candidates.
+    // Any row of the address table will do, because all addresses of a group have the same
+    // candidates.
     const [row] = entries.flatMap(({ info }) => drained.table.firstRowOf(info.key) ?? []);
     const to =
       row === undefined
@@ -67,9 +72,9 @@ export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[]
 interface DrainEffect {
   readonly node: string;
   readonly to: string | undefined;
-  /** The address moves with the pods, before the node stops. */
+  /** Whether the address leaves the node together with the pods, before the node stops. */
   readonly leaves: boolean;
-  /** The address can still be announced after the drain. */
+  /** Whether any node can still announce the address after the drain. */
   readonly hasRow: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** Why a node may not announce a Service. The rules are those of `lib/placement/eligibility.ts`. */
+/**
+ * Explains why a node isn't eligible to announce a Service. The rules are those of
+ * `lib/placement/eligibility.ts`.
+ */
 import type { LabelSelector } from "../../config/config.ts";
 import { matchesAny } from "../../config/label-selector.ts";
 import {
@@ -11,6 +14,7 @@ import {
 import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
 
+/** Why a node may not announce a Service. `INELIGIBLE_TEXTS` below puts each reason into words. */
 export type IneligibleReason =
   | "networkUnavailable"
   | "excluded"
@@ -19,16 +23,17 @@ export type IneligibleReason =
 
 type Advertisements = readonly { readonly nodeSelectors: readonly LabelSelector[] }[];
 
+/** The facts about a Service that decide which nodes may announce it. */
 export interface NodeCriteria {
   readonly service: Pick<ServiceInfo, "localTraffic">;
   readonly serving: ServingEndpoints;
   /** The advertisements that include the Service. */
   readonly advertisements: { readonly layer2: Advertisements; readonly bgp: Advertisements };
-  /** The options of the `AdvertisementCoverage`. */
+  /** The settings that decide whether a node's exclusion label applies. */
   readonly settings: ExclusionOptions;
 }
 
-/** Undefined if the node may announce the Service. */
+/** Returns why the node may not announce the Service. Undefined if it may. */
 export function ineligibleReasonOf(
   node: NodeInfo,
   { service, serving, advertisements, settings }: NodeCriteria,
@@ -45,7 +50,10 @@ export function ineligibleReasonOf(
   return service.localTraffic && !serving.nodes.has(node.name) ? "noLocalEndpoint" : undefined;
 }
 
-/** `describe` returns part of a sentence about the nodes. */
+/**
+ * The texts for each reason why nodes are ineligible. `describe` returns a clause about the nodes,
+ * and `fix` says what to do.
+ */
 export const INELIGIBLE_TEXTS: Readonly<
   Record<
     IneligibleReason,
@@ -76,7 +84,10 @@ export const INELIGIBLE_TEXTS: Readonly<
   },
 };
 
-/** One part of a sentence for each obstacle, such as "node1 has the label ...". Empty for none. */
+/**
+ * Says why these nodes may not announce the Service, with one clause for each reason, such as
+ * "node1 has the label ...". Empty if all of them are eligible.
+ */
 export function describeIneligibility(nodes: readonly NodeInfo[], criteria: NodeCriteria): string {
   const groups = Map.groupBy(nodes, (node) => ineligibleReasonOf(node, criteria));
   return [...groups]

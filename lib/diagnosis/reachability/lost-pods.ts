@@ -3,15 +3,20 @@ import type { DownNodes } from "../../status/down-nodes.ts";
 import { countOf, listOf } from "../wording.ts";
 import type { ServiceState } from "./service-state.ts";
 
+/** The pods of one Service that still count as ready on nodes that are down. */
 export interface LostPods {
   /** The nodes that are down and have ready pods of the Service, sorted. */
   readonly nodes: readonly string[];
-  /** Number of ready endpoints on those nodes, and on all nodes. */
+  /** The number of ready endpoints on the nodes that are down. */
   readonly lost: number;
+  /** The number of ready endpoints on all nodes, including `lost`. */
   readonly ready: number;
 }
 
-/** Undefined if no connection goes to a node that is down. */
+/**
+ * Finds the Service's ready pods on nodes that are down. Undefined if no connection goes to such a
+ * pod.
+ */
 export function lostPodsOf(
   { info, serving }: Pick<ServiceState, "info" | "serving">,
   downNodes: DownNodes,
@@ -26,6 +31,10 @@ export function lostPodsOf(
   return lost === 0 || isAvoided ? undefined : { nodes, lost, ready };
 }
 
+/**
+ * Says in a sentence how many endpoints are on nodes that are down, and what that means for
+ * clients.
+ */
 export function describeLostPods({ nodes, lost, ready }: LostPods): string {
   const where = `${listOf(nodes)}, which ${nodes.length === 1 ? "is" : "are"} down`;
   return (

@@ -21,7 +21,10 @@ function local(name: string): Service {
   return service(name, "10.0.0.1", { annotations, externalTrafficPolicy: "Local" });
 }
 
-/** What "mail" and "web" report. "mail" counts as older, and has its pod on node1. */
+/**
+ * Diagnoses the Services "mail" and "web", which share an IP, and returns the result for each.
+ * "mail" counts as older, and has its pod on node1.
+ */
 function reasonsWith(podsOfWeb: string[], changes: Partial<Snapshot>): string[] {
   const { services, cluster } = viewOf(
     snapshotWith({

@@ -1,4 +1,7 @@
-/** A Service with the policy Local whose shared IP has followed the pods of other Services. */
+/**
+ * Diagnoses Services that share an IP and have `externalTrafficPolicy: Local`. If their pods are on
+ * different nodes, the IP's traffic can go to a node that has no pod of one of the Services.
+ */
 
 import { sharedIpPenaltiesOf } from "../../placement/shared-ip-penalty.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
@@ -7,7 +10,10 @@ import { sentRoutes } from "./bgp.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import type { ServiceState } from "./service-state.ts";
 
-/** Undefined if the nodes that get the IP's traffic have a pod of the Service. */
+/**
+ * Explains that the traffic of a shared IP goes to a node without a pod of this Service. Undefined
+ * if the nodes that get the traffic have such a pod.
+ */
 export function explainSharedAddress(
   { info, serving, leader }: ServiceState,
   cluster: ClusterInfo,

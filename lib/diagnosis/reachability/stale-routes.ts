@@ -7,20 +7,28 @@ import type { ClusterParts } from "../cluster/cluster-info.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { listOf } from "../wording.ts";
 
+/**
+ * A BGP route to a Service that a router can still have, although its next hop is a node that is
+ * down.
+ */
 export interface StaleRoute {
   /** "namespace/name". */
   readonly service: string;
   readonly node: string;
   /** Address or interface of the router. */
   readonly router: string;
-  /** 0 means no limit. */
+  /** BGP's hold time, after which the router drops the route. 0 means that it never does. */
   readonly holdTimeSeconds: number;
 }
 
+/** The advice that goes with a problem about stale routes. */
 export const CHOOSE_FAILOVER_TIME =
   "To make routers notice sooner, see docs/guides/configure-bgp.md#choose-a-failover-time.";
 
-/** The routes that routers can still have, by Service. A node's ServiceBGPStatuses outlive it. */
+/**
+ * Returns the routes over down nodes that routers can still have, by Service ("namespace/name").
+ * They're known because a node's ServiceBGPStatuses remain when the node fails.
+ */
 export function staleRoutesOf(
   snapshot: Snapshot,
   { bgp, sessions }: ClusterParts,
@@ -46,9 +54,10 @@ export function staleRoutesOf(
 }
 
 /**
- * For how many seconds this router keeps the routes of a silent node. Undefined if it has no
- * routes, or notices at once. That node's BGPSessionStates are deleted, so those of the others must
- * tell, or else the BGPPeer.
+ * Returns for how many seconds this router keeps the routes of a node that has failed. Undefined if
+ * the router has no routes, or notices the failure at once with BFD. The BGPSessionStates of the
+ * failed node are deleted, so the time comes from the other nodes' sessions with the router, or
+ * else from the BGPPeer.
  */
 function holdTimeOf(peer: BgpPeer, sessions: readonly SessionStatus[]): number | undefined {
   const known = sessions.filter(
@@ -66,7 +75,10 @@ function holdTimeOf(peer: BgpPeer, sessions: readonly SessionStatus[]): number |
   return negotiated.length === 0 ? peer.holdTimeSeconds : Math.max(...negotiated);
 }
 
-/** In a graceful shutdown, the speaker ends its sessions, and the kubelet reports its end. */
+/**
+ * Returns the nodes whose speaker container has terminated. They leave no stale routes: in a
+ * graceful shutdown, the speaker closes its BGP sessions, and then the kubelet reports its end.
+ */
 function nodesWithStoppedSpeaker({ pods }: Snapshot): ReadonlySet<string | undefined> {
   const stopped = heraldPodsOf(pods, "speaker").filter(({ status }) =>
     status?.containerStatuses?.some(({ state }) => state?.terminated !== undefined),
@@ -74,7 +86,11 @@ function nodesWithStoppedSpeaker({ pods }: Snapshot): ReadonlySet<string | undef
   return new Set(stopped.map(({ spec }) => spec?.nodeName));
 }
 
-/** @param routes not empty */
+/**
+ * Says in a sentence which routers can keep sending connections to down nodes, and for how long.
+ *
+ * @param routes at least one route
+ */
 export function describeStaleRoutes(routes: readonly StaleRoute[]): string {
   const routers = [...new Set(routes.map(({ router }) => router))];
   const nodes = [...new Set(routes.map(({ node }) => node))];

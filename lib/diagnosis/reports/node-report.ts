@@ -1,4 +1,4 @@
-/** What a node does for Herald, and whether it may do more. */
+/** Reports what each node announces, and what keeps a node from announcing. */
 import { nonEmpty } from "../../non-empty.ts";
 import type { ServingEndpoints } from "../../placement/eligibility.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
@@ -6,16 +6,17 @@ import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { describeIneligibility } from "../reachability/ineligible-nodes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
+/** The state of one node and of its speaker. It's part of the plugin's JSON output. */
 export interface NodeReport {
   readonly name: string;
-  /** As Kubernetes reports it, which takes 50 seconds to notice a failure. */
+  /** Whether Kubernetes reports the node as Ready. It takes 50 seconds to notice a failure. */
   readonly ready: boolean;
-  /** The speakers report it as down. `since`: when it stopped answering (RFC 3339). */
+  /** Set if speakers report the node as down. `since` is when it stopped answering (RFC 3339). */
   readonly down?: { readonly since: string };
   readonly speaker: "ready" | "notReady" | "missing";
   /** Services ("namespace/name") whose layer 2 leader is this node. */
   readonly leads: readonly string[];
-  /** Number of Services that it announces over BGP. */
+  /** The number of Services that this node announces over BGP. */
   readonly bgpServices: number;
   /** Why this node can't announce any address. Absent if it can. */
   readonly obstacle?: string;
@@ -23,6 +24,7 @@ export interface NodeReport {
 
 const ANYWHERE: ServingEndpoints = { any: true, nodes: new Map(), terminating: new Map() };
 
+/** Returns a report for each node of the cluster. */
 export function nodeReports(view: ClusterView): NodeReport[] {
   const { snapshot, services, downNodes } = view;
   const { parts } = view.cluster;

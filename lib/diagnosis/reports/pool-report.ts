@@ -3,9 +3,10 @@ import type { CustomResource } from "../../kube/objects.ts";
 import { fieldsOf, numberOf, textOf } from "../../status/parse-statuses.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
+/** The size, the usage, and the advertisements of one IPAddressPool. */
 export interface PoolReport {
   readonly name: string;
-  /** As in the resource, for example "10.0.0.0/24". */
+  /** The pool's ranges as the user wrote them, for example "10.0.0.0/24". */
   readonly addresses: readonly string[];
   readonly ipv4: PoolUse;
   readonly ipv6: PoolUse;
@@ -14,12 +15,16 @@ export interface PoolReport {
   readonly bgpAdvertisements: readonly string[];
 }
 
-/** Number of addresses. Large IPv6 pools have more than a number in JSON can say exactly. */
+/**
+ * How many of a pool's addresses in one IP family are used and free. For a large IPv6 pool, `free`
+ * is inexact, because a JSON number has too few digits.
+ */
 export interface PoolUse {
   readonly used: number;
   readonly free: number;
 }
 
+/** Builds the report of an IPAddressPool from its spec and the counters in its status. */
 export function poolReport(
   { metadata: { name }, spec, status }: CustomResource,
   { cluster }: ClusterView,

@@ -9,7 +9,11 @@ import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { assignmentConditionOf } from "./service-report.ts";
 
-/** @param key "namespace/name", also of a Service that Herald doesn't handle */
+/**
+ * Selects the problems that are about this Service, or about an object that it may depend on.
+ *
+ * @param key the Service's "namespace/name". Herald doesn't have to handle the Service
+ */
 export function problemsOfService(
   key: string,
   problems: readonly Problem[],
@@ -53,8 +57,8 @@ function relationTo(key: string, { services, cluster }: ClusterView): (each: Pro
 }
 
 /**
- * The reasons of refusals that mean that another Service has the address. The pool is fine
- * then.
+ * The controller's reasons for refusing a Service an address which mean that another Service has
+ * that address. A problem of a pool is then not the cause.
  */
 const TAKEN = new Set(["AddressInUse", "SharingConflict"]);
 const ANNOUNCING_KINDS = new Set([
@@ -65,7 +69,7 @@ const ANNOUNCING_KINDS = new Set([
   "BFDProfile",
 ]);
 
-/** Whether the problem can be why a Service has no address of a pool. */
+/** Whether the problem can be the reason why a Service has no address from a pool. */
 function mayWithholdAddress(
   { reason, subject: { kind } }: Problem,
   refusal: string | undefined,

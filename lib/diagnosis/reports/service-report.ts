@@ -16,21 +16,22 @@ import { takeoverEntryOf, historyOf, type TimelineEntry } from "../view/timeline
 
 /** The states of a Service, and what each means for clients. */
 const HEALTH = {
-  /** Another node has connected to it. */
+  /** Another node has connected to the Service. */
   reachable: "works",
-  /** A node announces it, and nothing proves more. */
+  /** A node announces the Service, but no test shows that clients reach it. */
   untested: "notTested",
-  /** It's new, and waits for its pods. */
+  /** The Service is new, and waits for its pods. */
   starting: "notTested",
-  /** Its test has failed, in a way that may not affect clients. */
+  /** The Service's test has failed, but in a way that may not affect clients. */
   uncertain: "fails",
-  /** Only some connections or ports work. */
+  /** Only some of the Service's connections or ports work. */
   degraded: "fails",
   unreachable: "fails",
-  /** It has no address. */
+  /** The Service has no address. */
   pending: "fails",
 } as const;
 
+/** The diagnosis of one Service. It's part of the plugin's JSON output. */
 export interface ServiceReport {
   /** "namespace/name". */
   readonly service: string;
@@ -38,13 +39,13 @@ export interface ServiceReport {
   readonly pool?: string;
   readonly state: keyof typeof HEALTH;
   readonly health: (typeof HEALTH)[keyof typeof HEALTH];
-  /** With the health `notTested`. Completes "It isn't tested, because ...". */
+  /** Why `health` is `notTested`, as the end of the sentence "It isn't tested, because ...". */
   readonly whyNotTested?: string;
-  /** It isn't tested yet, but will be. */
+  /** Set if the Service isn't tested yet, but will be. */
   readonly awaitsTest?: true;
   /** The state as a sentence. */
   readonly summary: string;
-  /** Why it isn't reachable. */
+  /** Why the Service isn't reachable, and what to do about it. */
   readonly problem?: Explanation;
   /** With the state `reachable`: the TCP ports without a listener. Absent if there are none. */
   readonly closedPorts?: readonly number[];
@@ -60,23 +61,31 @@ export interface ServiceReport {
   readonly history: readonly TimelineEntry[];
 }
 
-/** Part of the plugin's JSON output, where a text that is unknown is empty. */
+/**
+ * The node that answers ARP and NDP for a Service. It's part of the plugin's JSON output, where a
+ * text that is unknown is empty.
+ */
 export interface Layer2Report {
   readonly node: string;
-  /** RFC 3339. */
+  /** When the node became the leader (RFC 3339). */
   readonly since: string;
   /** Why this node is the leader, as a sentence. */
   readonly why: string;
   readonly mac: string;
-  /** Empty means all interfaces. */
+  /** The interfaces on which the leader answers. Empty means all interfaces. */
   readonly interfaces: readonly string[];
   /** With connection draining: the former leader, through which older connections continue. */
   readonly drainsThrough?: string;
 }
 
-/** New pods need this time to start (milliseconds). */
+/**
+ * For this time after its creation, a Service without ready pods counts as starting, and not as
+ * failing. With less time, each new Service would be an error while its pods start. With more, pods
+ * that can't start would be reported later.
+ */
 const PODS_START_MS = 30_000;
 
+/** Diagnoses one Service: its state, the nodes that announce it, and its history. */
 export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceReport {
   const { object, info, leader, sent } = entry;
   const pool = poolNameOf(entry, view);
@@ -96,7 +105,10 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
   };
 }
 
-/** A tenant can write any text into the annotation, so it counts only if it names a pool. */
+/**
+ * Returns the name of the Service's pool. A tenant can write any text into the annotation that
+ * names the pool, so the annotation counts only if such a pool exists.
+ */
 function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): string | undefined {
   const annotated = object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL];
   const named = annotated === undefined ? undefined : cluster.parts.config.pools.get(annotated);
@@ -181,7 +193,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
   };
 }
 
-/** The controller's condition about the address. */
+/** Returns the Service's condition in which the controller says whether it assigned an IP. */
 export function assignmentConditionOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
 }

@@ -7,6 +7,7 @@ import { shell, type ShellCommand } from "../../shell-command.ts";
 import { isReady, heraldPodsOf } from "../../status/herald-pods.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 
+/** The advice for a cluster in which all ready controller replicas run on `node`. */
 export interface SingleNodeControllers {
   readonly node: string;
   readonly message: string;
@@ -14,7 +15,10 @@ export interface SingleNodeControllers {
   readonly command: ShellCommand;
 }
 
-/** Undefined unless several replicas are ready, all on one node, and another node takes pods. */
+/**
+ * Returns the advice to move a controller replica. Undefined unless several replicas are ready, all
+ * run on one node, and another node is schedulable.
+ */
 export function singleNodeControllersOf({
   namespace,
   nodes,

@@ -1,6 +1,6 @@
 /**
- * Services that Herald can't keep up when a node fails. The plugin shows them as advice, not as
- * problems.
+ * Finds the Services that become unreachable if one node fails, whatever Herald does. The plugin
+ * shows them as advice, not as problems.
  */
 import { compareText } from "../../compare-text.ts";
 import { servingEndpointsOf } from "../../placement/eligibility.ts";
@@ -12,10 +12,11 @@ export interface SingleNodeService {
   /** "namespace/name". */
   readonly service: string;
   readonly node: string;
-  /** Herald announces it. */
+  /** Whether the Service is a LoadBalancer that Herald handles. */
   readonly hasVip: boolean;
 }
 
+/** What the plugin says about Services whose pods are all on one node. */
 export const SINGLE_NODE_ADVICE = {
   message:
     "If that node fails, Herald has no other pod to send the traffic to. " +
@@ -25,7 +26,10 @@ export const SINGLE_NODE_ADVICE = {
     "topologySpreadConstraints. Run an ingress controller as a DaemonSet.",
 } as const;
 
-/** Services with a VIP come first. Empty if the cluster has only one node. */
+/**
+ * Returns the Services whose ready pods are all on one node, those with a VIP first. Empty if the
+ * cluster has only one node.
+ */
 export function singleNodeServicesOf({ snapshot, services }: ClusterView): SingleNodeService[] {
   if (snapshot.nodes.length < 2) return [];
   return [...Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice)]

@@ -8,13 +8,16 @@ import { heraldPodsOf } from "../../status/herald-pods.ts";
 import { isError, type Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-/** A cause and its effects. Its severity is the worst of all of their severities. */
+/** A problem together with the problems that it causes. Its severity is the worst of them all. */
 export interface Finding extends Problem {
   /** The other problems that go away when this one is fixed. */
   readonly related: readonly Problem[];
 }
 
-/** By reason of a Service's problem: the reasons of problems of other objects that explain it. */
+/**
+ * For the reason of a Service's problem, the reasons of other objects' problems that can cause it.
+ * For example, a router's BgpSessionDown causes a Service's NoBgpSession.
+ */
 const CAUSES: ReadonlyMap<string, readonly string[]> = new Map([
   ["NoBgpSession", ["BgpSessionDown"]],
   ["NoSpeaker", ["SpeakersForbidden", "ImageMissing", "NoSpeaker"]],
@@ -41,14 +44,15 @@ const INDEPENDENT = new Set([
   "AnnotationAsLabel",
 ]);
 
-/**
- * The reasons that a failed node explains: WITH_ANY_POD if any of the pods is on a failed node, and
- * WITH_ALL_PODS only if all of them are.
- */
+/** The reasons of problems that a failed node causes if any affected pod is on that node. */
 const WITH_ANY_POD = new Set(["SomeConnectionsFail", "ConnectionTimeout", "NotForwarded"]);
+/** The reasons of problems that failed nodes cause only if all affected pods are on such nodes. */
 const WITH_ALL_PODS = new Set(["NoReadyEndpoint", "NoSpeaker", "NoController"]);
 
-/** Errors first, and otherwise in the order of the problems. */
+/**
+ * Groups the problems by their cause. Errors come first, and otherwise the order of the problems
+ * stays.
+ */
 export function findingsOf(problems: readonly Problem[], view: ClusterView): Finding[] {
   const causeOf = causeFinder(problems, view);
   const groups = Map.groupBy(problems, (problem) => fixKeyOf(causeOf(problem) ?? problem));
@@ -64,7 +68,8 @@ export function findingsOf(problems: readonly Problem[], view: ClusterView): Fin
 /** A key that is equal for problems that the same action fixes. */
 function fixKeyOf({ reason, message, nextStep, command }: Problem): string {
   if (INDEPENDENT.has(reason) || nextStep === "") return JSON.stringify([reason, message, command]);
-  // Without a command, only the reason tells two pieces of advice apart.
+  // Problems with the same advice and command have the same fix. If there is no command, their
+  // reasons must be equal too.
   return JSON.stringify([nextStep, command ?? reason]);
 }
 
@@ -74,7 +79,10 @@ function causeFinder(
   view: ClusterView,
 ): (problem: Problem) => Problem | undefined {
   const candidates = problems.filter(({ subject }) => subject.kind !== "Service");
-  /** With several candidates, nothing shows which of them is the cause. */
+  /**
+   * Returns the problem with one of these reasons, if there is exactly one. With several, nothing
+   * shows which of them is the cause.
+   */
   const only = (reasons: readonly string[] = []): Problem | undefined => {
     const [first, second] = candidates.filter(({ reason }) => reasons.includes(reason));
     return second === undefined ? first : undefined;

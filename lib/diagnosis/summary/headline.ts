@@ -5,11 +5,11 @@ import type { ServiceReport } from "../reports/service-report.ts";
 import { countOf } from "../wording.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
-/** What the state `reachable` proves. */
+/** The sentence that tells users the limits of the connection test behind the state `reachable`. */
 export const TEST_SCOPE =
   "Herald tests only TCP ports, and only from another node, not from your clients' networks.";
 
-/** For example "2 errors and 1 warning found.", or "No problems found.". */
+/** Counts the problems in a sentence: "2 errors and 1 warning found.", or "No problems found.". */
 export function headlineOf(problems: readonly Problem[]): string {
   const errors = problems.filter(isError).length;
   const parts = Object.entries({ error: errors, warning: problems.length - errors })
@@ -18,7 +18,10 @@ export function headlineOf(problems: readonly Problem[]): string {
   return parts.length === 0 ? "No problems found." : `${parts.join(" and ")} found.`;
 }
 
-/** For example "2 of 2 Services are reachable, and 3 of 3 nodes have a ready speaker.". */
+/**
+ * Sums up the cluster in a sentence, for example "2 of 2 Services are reachable, and 3 of 3 nodes
+ * have a ready speaker.".
+ */
 export function summaryOf({ services, nodes }: ClusterReport): string {
   const ready = nodes.filter(({ speaker }) => speaker === "ready").length;
   const have = nodes.length === 1 ? "has" : "have";
@@ -26,7 +29,7 @@ export function summaryOf({ services, nodes }: ClusterReport): string {
   return `${countStates(services).join(", ")}, and ${speakers}.`;
 }
 
-/** How the states read in tables and sentences, the best first. */
+/** The name of each state of a Service in tables and sentences, with the best state first. */
 export const STATE_NAMES: Readonly<Record<ServiceReport["state"], string>> = {
   reachable: "reachable",
   untested: "not tested",
@@ -37,7 +40,10 @@ export const STATE_NAMES: Readonly<Record<ServiceReport["state"], string>> = {
   pending: "pending",
 };
 
-/** For example ["2 of 3 Services are reachable", "1 is not tested"]. */
+/**
+ * Counts the Services in each state, for example ["2 of 3 Services are reachable", "1 is not
+ * tested"].
+ */
 export function countStates(services: readonly Pick<ServiceReport, "state">[]): string[] {
   if (services.length === 0) return ["There are no Services"];
   return Object.entries(STATE_NAMES)

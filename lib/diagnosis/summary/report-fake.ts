@@ -3,14 +3,20 @@ import { snapshotWith } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explainCluster } from "./cluster-report.ts";
 
-/** Severity, reason and subject of every problem. */
+/**
+ * Diagnoses the fake cluster with these changes, and returns a line for each problem, such as
+ * "error NoPods Service/web".
+ */
 export function problemsOf(changes: Partial<Snapshot>): string[] {
   return explainCluster(snapshotWith(changes)).problems.map(
     ({ severity, reason, subject: { kind, name } }) => `${severity} ${reason} ${kind}/${name}`,
   );
 }
 
-/** The explanation of default/web, which no node announces. */
+/**
+ * Diagnoses the Service default/web in the fake cluster with these changes, and returns "reason:
+ * message next step". By default, no node reports that it leads the Service.
+ */
 export function webWith(changes: Partial<Snapshot>): string {
   const [web] = explainCluster(snapshotWith({ l2Statuses: [], ...changes })).services;
   const { reason, message, nextStep } = web?.problem ?? {

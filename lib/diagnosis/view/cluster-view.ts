@@ -39,18 +39,25 @@ export interface ServiceEntry extends ServiceState {
   readonly object: Service;
   readonly leader: LeaderStatus | undefined;
   readonly routes: readonly RouteStatus[];
-  /** The part of `routes` that routers have received. */
+  /** The part of `routes` that the nodes have sent over established BGP sessions. */
   readonly sent: readonly RouteStatus[];
 }
 
+/** The objects of a cluster in the parsed and indexed form that all checks and reports read. */
 export interface ClusterView {
   readonly snapshot: Snapshot;
-  /** What lies outside the snapshot. Absent if it wasn't read. */
+  /**
+   * Objects outside Herald's namespace, such as kube-proxy's configuration. Absent if the command
+   * hasn't read them.
+   */
   readonly environment?: Environment;
   readonly cluster: ClusterInfo;
-  /** In `cluster`, these nodes and their speakers aren't ready, whatever Kubernetes says. */
+  /**
+   * The nodes that the speakers report as down. `cluster` treats these nodes and their speakers as
+   * not ready, whatever Kubernetes says.
+   */
   readonly downNodes: DownNodes;
-  /** By "namespace/name". */
+  /** The BGP routes over down nodes that routers can still have, by Service ("namespace/name"). */
   readonly staleRoutes: ReadonlyMap<string, readonly StaleRoute[]>;
   /** Ready nodes that don't answer the speakers, although nothing shows that they are down. */
   readonly unreachableNodes: readonly string[];
@@ -59,13 +66,13 @@ export interface ClusterView {
    * which a snapshot doesn't contain.
    */
   readonly errors: readonly FieldError[];
-  /** By "namespace/name", sorted. */
+  /** The Services that Herald handles, sorted by their key "namespace/name". */
   readonly services: ReadonlyMap<string, ServiceEntry>;
-  /** The same table as on the speakers. */
+  /** The VIPs and the nodes that may lead each, computed in the same way as on the speakers. */
   readonly table: AddressTable;
   /** The node that leads a group of addresses, by the name of the group. */
   readonly leaders: ReadonlyMap<string, string>;
-  /** By "namespace/name". */
+  /** The leader changes that the speakers remember, by Service ("namespace/name"). */
   readonly moves: ReadonlyMap<string, readonly TimelineEntry[]>;
 }
 
@@ -77,6 +84,7 @@ const UNKNOWN_SESSION = {
   lastError: undefined,
 };
 
+/** Parses and indexes the objects of a snapshot. */
 export function viewOf(snapshot: Snapshot): ClusterView {
   const nodes = snapshot.nodes.map(nodeInfo);
   const { notReady, speakers, downNodes, unreachableNodes } = livenessOf(snapshot);
@@ -123,7 +131,10 @@ export function viewOf(snapshot: Snapshot): ClusterView {
   };
 }
 
-/** Which nodes and speakers work, by what Kubernetes and the speakers know together. */
+/**
+ * Finds out which nodes and speakers work, by combining Kubernetes' view with the speakers'
+ * reports.
+ */
 function livenessOf(
   snapshot: Snapshot,
 ): Pick<ClusterParts, "speakers" | "notReady"> &
@@ -148,7 +159,10 @@ function livenessOf(
   };
 }
 
-/** By Service, without stale statuses. */
+/**
+ * Returns the ServiceL2Status of each Service's current leader, by "namespace/name". It leaves out
+ * the statuses that a failed speaker has left behind.
+ */
 function leaderStatusesOf(
   { l2Statuses, speakerStatuses, services, pods }: Snapshot,
   nodes: Pick<ClusterParts, "speakers" | "notReady">,

@@ -4,6 +4,7 @@ import { describeMove } from "../../status/leader-reasons.ts";
 import type { LeaderStatus } from "../../status/parse-statuses.ts";
 import { type LeaderChange, speakerStatusOf } from "../../status/speaker-status.ts";
 
+/** One change of a Service's layer 2 leader. */
 export interface TimelineEntry extends LeaderChange {
   /** "namespace/name". */
   readonly service: string;
@@ -13,7 +14,7 @@ export interface TimelineEntry extends LeaderChange {
   readonly message: string;
 }
 
-/** By Service: the moves that the speakers remember. */
+/** Reads the recent leader changes from the SpeakerStatuses, by Service ("namespace/name"). */
 export function movesOf(
   statuses: readonly CustomResource[],
 ): ReadonlyMap<string, readonly TimelineEntry[]> {
@@ -37,7 +38,8 @@ export function historyOf(
   createdAt?: string,
 ): TimelineEntry[] {
   const history = moves.filter(({ at }) => createdAt === undefined || at >= createdAt);
-  // Speakers remember no initial election, and forget their moves when they restart.
+  // Speakers don't record a VIP's first election, and forget their moves when they restart. So the
+  // entry for the current leader may have to come from its ServiceL2Status.
   if (leader?.since !== undefined && takeoverEntryOf(leader, history) === undefined) {
     const { service, node, since, reason = "" } = leader;
     history.push(entryOf(service, node, { at: since, reason }));
@@ -62,8 +64,8 @@ export function timelineOf(
 }
 
 /**
- * Times are whole seconds. Within one second, a move to a node comes before a move away from that
- * node.
+ * Orders entries with the oldest first. Times are whole seconds, so within one second, a move to a
+ * node comes before a move away from that node.
  */
 function compareByTime(a: TimelineEntry, b: TimelineEntry): number {
   const byNodes = Number(a.from === b.to) - Number(b.from === a.to);
@@ -79,7 +81,7 @@ function describeChange(change: LeaderChange, to: string): string {
   if (from === undefined) return withCause(`${to} became the leader.`, describeMove(change));
   const nodes = `${from} to ${to}`;
   const cause = describeMove(change, nodes);
-  // The other causes name the nodes themselves.
+  // Except for GroupMerged, the sentence about the cause already names the two nodes.
   if (cause !== undefined && reason !== "GroupMerged") return cause;
   return withCause(`Moved from ${nodes}.`, cause);
 }

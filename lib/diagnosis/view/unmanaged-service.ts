@@ -5,8 +5,11 @@ import { explainClass } from "../reachability/reachability.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 /**
+ * Returns a text that says why Herald doesn't handle the Service: it doesn't exist, or has another
+ * type or class. The text includes the Service's problems.
+ *
  * @param key "namespace/name" that isn't among the Services of the view
- * @param problems of the whole cluster
+ * @param problems the problems of the whole cluster
  */
 export function explainUnmanagedService(
   key: string,

@@ -17,6 +17,7 @@ interface DetailsProps {
   readonly path: ServiceDetails | undefined;
 }
 
+/** The side panel with the problems and details of the selected object. Escape closes it. */
 export function Details(props: DetailsProps): JSX.Element {
   const { kind, name } = props.selection;
   const select = useContext(SelectContext);
@@ -78,6 +79,7 @@ function useFocusWhileOpen(panel: { readonly current: HTMLElement | null }, subj
     }
     panel.current?.focus({ preventScroll: true });
   }, [subject]);
-  // Restore the focus in a microtask, because the opener can be inert until the panel is gone.
+  // Restore the focus in a microtask, because the element that opened the panel can have the
+  // attribute `inert`, and so refuse the focus, until the panel is gone.
   useEffect(() => () => queueMicrotask(() => opener.current?.focus({ preventScroll: true })), []);
 }

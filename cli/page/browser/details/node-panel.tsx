@@ -1,4 +1,4 @@
-/** The details of the two ends of a BGP session: a node, and a router. */
+/** The contents of the side panel for a node and for a router. Both list BGP sessions. */
 import type { JSX } from "preact";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import { shell } from "../../../../lib/shell-command.ts";
@@ -19,6 +19,7 @@ interface NodePanelProps {
   readonly report: PageReport;
 }
 
+/** Shows a node's state, its BGP sessions, and its VIPs. */
 export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
   const { name, address, ready, speaker, obstacle, downSince } = node;
   const { tone, label } = nodeStateOf(node);
@@ -67,6 +68,7 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
   );
 }
 
+/** Shows a router's BGPPeers and its sessions with the nodes, the broken sessions first. */
 export function RouterPanel({ router }: { readonly router: Router }): JSX.Element {
   const brokenFirst = router.sessions.toSorted(
     (a, b) => Number(a.state === "Established") - Number(b.state === "Established"),

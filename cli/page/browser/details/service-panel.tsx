@@ -16,6 +16,7 @@ interface PanelProps {
   readonly report: PageReport;
 }
 
+/** Shows a Service's state, the hops from the network to its pods, and its leader changes. */
 export function ServicePanel(props: PanelProps): JSX.Element {
   const { service, details } = props;
   const [namespace = "", name = ""] = service.name.split("/");

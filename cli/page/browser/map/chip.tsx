@@ -8,13 +8,17 @@ import { Icon } from "../icons.tsx";
 import { SelectContext } from "../selection.ts";
 
 interface ChipProps {
-  /** A Service that waits for its address has a chip too. */
+  /** The VIP to show. Its address is undefined for a Service that still waits for one. */
   readonly vip: Omit<Vip, "address"> & { readonly address: string | undefined };
   readonly isSelected: boolean;
-  /** Draws only a dot. The Tab key skips dots: their Services are in the details of the node. */
+  /**
+   * Whether to draw only a dot, without text. The Tab key skips dots, because the details of the
+   * node list the same Services.
+   */
   readonly isDot?: boolean;
 }
 
+/** A small button with a Service's name and VIP. A click selects the Service. */
 export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element {
   const select = useContext(SelectContext);
   const { address, service, protocol } = vip;

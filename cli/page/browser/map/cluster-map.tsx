@@ -21,11 +21,17 @@ import { NodeBox } from "./node-box.tsx";
 import { Upstreams } from "./upstreams.tsx";
 import { Wires } from "./wires.tsx";
 
-/** With more nodes, each is a small tile, and its VIPs are dots. */
+/**
+ * The maximum number of nodes that are drawn in full. With more, each node is a small tile, and its
+ * VIPs are dots.
+ */
 const MAX_LARGE_NODES = 12;
-/** Narrowest node with a wire of its own (pixels). With less room, nodes fill several rows. */
+/**
+ * The least width of a node (pixels) if all nodes are in one row, each with its own wire. With less
+ * room, the nodes fill several rows.
+ */
 const MIN_NODE_WIDTH = 150;
-/** Three nodes are side by side even on a phone. */
+/** The number of nodes that stay in one row however narrow the screen is, even on a phone. */
 const MIN_ROW = 3;
 
 interface MapProps {
@@ -35,6 +41,7 @@ interface MapProps {
   readonly path: ServiceDetails | undefined;
 }
 
+/** Draws the map, and highlights the path of the selected Service or router. */
 export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
   const { nodes, services } = report;
   const map = useRef<HTMLDivElement>(null);
@@ -47,8 +54,8 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
   const entries = selected === undefined ? [] : nodesOf(selected);
   const uplinks =
     selection?.kind === "Router" ? uplinksThrough(report, selection.name) : uplinksOf(report, path);
-  const highlighted = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ to }) => to));
-  const emphasis = `${path === undefined ? "" : "has-path"} ${highlighted.size > 0 ? "is-faded" : ""}`;
+  const onPath = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ to }) => to));
+  const emphasis = `${path === undefined ? "" : "has-path"} ${onPath.size > 0 ? "is-faded" : ""}`;
   const podWires = path === undefined || !isOneRow ? [] : podWiresOf(path, entries);
   const layout = `${isOneRow ? "row" : "grid"} ${isDense ? "dense" : ""}`;
   return (
@@ -71,7 +78,7 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
               isDense={isDense}
               isTabStop={!isDense || index === 0}
               isSelected={selection?.kind === "Node" && selection.name === node.name}
-              isOnPath={highlighted.has(anchorOf("node", node.name))}
+              isOnPath={onPath.has(anchorOf("node", node.name))}
               hasPlug={report.isPlayground}
               path={path}
             />

@@ -1,5 +1,9 @@
-/** The arrow keys move between nodes, so that a hundred of them don't take a hundred tabs. */
+/** Keyboard navigation on the map. */
 
+/**
+ * Handles a key press in the list of nodes: the arrow keys move the focus from node to node, so
+ * that a hundred nodes don't take a hundred presses of the Tab key.
+ */
 export function moveFocus(event: KeyboardEvent): void {
   const list = event.currentTarget as HTMLElement;
   const nodes = [...list.querySelectorAll<HTMLElement>(".node-name")];

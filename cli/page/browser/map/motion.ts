@@ -1,17 +1,18 @@
-/** Lets a VIP fly from its old leader to the new one, so that the eye can follow a failover. */
+/** Animates a VIP's move from its old leader to the new one, to make a failover visible. */
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 const FLIGHT_MS = 700;
 /** How long a VIP stays marked after it has moved (milliseconds). */
 const GLOW_MS = 4_000;
 
-/** Where a VIP was last seen in a node, relative to the map. */
+/** The node in which a VIP was last drawn, and its position relative to the map (pixels). */
 interface Place {
   readonly node: string;
   readonly x: number;
   readonly y: number;
 }
 
+/** A hook that animates each VIP of the map that is in another node than at the last render. */
 export function useChipMotion(map: { readonly current: HTMLElement | null }): void {
   const places = useRef(new Map<string, Place>());
   useLayoutEffect(() => {
@@ -24,7 +25,8 @@ export function useChipMotion(map: { readonly current: HTMLElement | null }): vo
       const key = `${chip.dataset["service"]} ${chip.dataset["vip"]}`;
       const previous = before.get(key);
       const node = chip.closest<HTMLElement>("[data-node]")?.dataset["node"];
-      // Between two leaders, a VIP is in no node for a moment.
+      // During a failover, a VIP has no leader for a moment. Keep its last place as the start of
+      // the animation.
       if (node === undefined) {
         if (previous !== undefined) places.current.set(key, previous);
         continue;

@@ -13,8 +13,9 @@ import { Plug } from "../playground.tsx";
 import { SelectContext } from "../selection.ts";
 import { Chip } from "./chip.tsx";
 
-/** Most VIPs that a node shows as chips, and as dots. */
+/** The maximum number of VIPs that a large node shows, each as a chip with its name. */
 const MAX_CHIPS = 6;
+/** The maximum number of VIPs that a small node shows, each as a dot. */
 const MAX_DOTS = 21;
 
 interface NodeBoxProps {
@@ -29,6 +30,7 @@ interface NodeBoxProps {
   readonly path: ServiceDetails | undefined;
 }
 
+/** Draws one node: its name and state, its VIPs, and in the playground its power button. */
 export function NodeBox(props: NodeBoxProps): JSX.Element {
   const { node, vips, isDense, isTabStop, isSelected, isOnPath, hasPlug, path } = props;
   const { name, address, isDown } = node;
@@ -106,8 +108,8 @@ function NoVipsNote({ node: { downSince } }: { readonly node: MapNode }): JSX.El
 }
 
 /**
- * The VIPs of a node in a dense map. VIPs that are routed with BGP are the same on most nodes, so
- * they are counted instead of drawn as dots.
+ * Draws a node's VIPs as dots, for a map with many nodes. VIPs that are routed with BGP are the
+ * same on most nodes, so they're only counted.
  */
 function Dots({ node, vips, path }: NodeBoxProps): JSX.Element {
   const { tone, label } = nodeStateOf(node);

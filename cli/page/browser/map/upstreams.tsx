@@ -17,6 +17,7 @@ interface UpstreamsProps {
   readonly selection: Selection | undefined;
 }
 
+/** Draws a box for the local network, if any pool uses layer 2, and one for each BGP router. */
 export function Upstreams({ report, uplinks, selection }: UpstreamsProps): JSX.Element {
   const onPath = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ from }) => from));
   const led = report.services.filter(({ leader }) => leader !== undefined);
@@ -72,6 +73,7 @@ function RouterBox({ router, isOnPath, isSelected }: RouterBoxProps): JSX.Elemen
   );
 }
 
+/** Shows how many of a router's BGP sessions are established, such as "2/3 sessions". */
 export function SessionCount({ router: { sessions } }: { readonly router: Router }): JSX.Element {
   if (sessions.length === 0) return <span class="muted">No sessions</span>;
   const up = sessions.filter(({ state }) => state === "Established").length;

@@ -16,6 +16,7 @@ interface Curve extends Wire {
   readonly end: Point;
 }
 
+/** Draws the wires as SVG curves over the map, and again whenever the map changes its size. */
 export function Wires({ wires }: { readonly wires: readonly Wire[] }): JSX.Element {
   const svg = useRef<SVGSVGElement>(null);
   const [curves, setCurves] = useState<readonly Curve[]>([]);
@@ -45,7 +46,10 @@ export function Wires({ wires }: { readonly wires: readonly Wire[] }): JSX.Eleme
   );
 }
 
-/** From the bottom of one element to the top of another, relative to the map. */
+/**
+ * Computes the end points of each wire, relative to the map: from the bottom of one element to the
+ * top of another.
+ */
 function curvesIn(map: HTMLElement, wires: readonly Wire[]): Curve[] {
   const origin = map.getBoundingClientRect();
   const anchors = [...map.querySelectorAll<HTMLElement>("[data-anchor]")];
