@@ -11,7 +11,7 @@ describe("a BFD packet", () => {
     "is read and written like that of $name",
     ({ bytes, decoded }) => {
       expect(decodeBfdPacket(bytes)).toEqual(decoded);
-      // FRR's last field offers echo packets.
+      // Compare without the last field, in which FRR offers echo packets and Herald doesn't.
       expect(encodeBfdPacket(decodeBfdPacket(bytes)).subarray(0, 20)).toEqual(
         bytes.subarray(0, 20),
       );

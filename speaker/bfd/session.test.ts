@@ -27,7 +27,7 @@ class SessionPair {
   now = 0;
   readonly a: End;
   readonly b: End;
-  /** Packets of this end are lost. */
+  /** The ends whose outgoing packets are lost. */
   lost: End[] = [];
   #underWay: { readonly at: number; readonly to: End; readonly packet: BfdPacket }[] = [];
 
@@ -143,7 +143,7 @@ describe("two BFD sessions", () => {
       diagnostic: Diagnostic.detectionTimeExpired,
       yourDiscriminator: 0,
     });
-    // The other end learns it from that packet.
+    // The other end learns of the failure from that packet.
     fixture.run(1);
     expect(fixture.b.changes.at(-1)).toMatchObject({ state: "Down", isFailure: true });
     expect(fixture.b.sent.at(-1)?.packet.diagnostic).toBe(Diagnostic.neighborSignaledDown);

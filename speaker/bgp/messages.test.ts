@@ -13,7 +13,7 @@ function read(chunks: readonly Uint8Array[]): unknown[] {
 }
 
 test.each(loadVectors("bgp").map((vector) => [vector.name, vector] as const))(
-  "reads what %s sends, wherever the stream is cut",
+  "reads what %s sends, wherever the stream is split",
   (_name, { bytes, decoded }) => {
     expect(read([bytes])).toEqual(decoded);
     for (let splitAt = 1; splitAt < bytes.length; splitAt++) {
@@ -36,7 +36,10 @@ test("writes an OPEN that it reads again", () => {
   expect(decodeOpen(encodeOpen(open, { isExtended: true }))).toEqual(open);
 });
 
-/** Version 4, AS 64513, a hold time of 90 s, and the identifier 10.0.0.1. */
+/**
+ * The fixed fields of an OPEN: version 4, AS 64513, a hold time of 90 s, and the identifier
+ * 10.0.0.1.
+ */
 const OPEN_START = [4, 0xfc, 0x01, 0, 90, 10, 0, 0, 1];
 const IPV6_UNICAST = [1, 4, 0, 2, 0, 1];
 

@@ -49,7 +49,7 @@ function routesOf(routes: readonly Route[]): Routes {
   return new Map(routes.map((each) => [formatPrefix(each), each]));
 }
 
-/** A session, and a router that answers by hand. */
+/** A BGP session on a virtual clock. The test supplies each message of the router. */
 class SessionWithRouter {
   readonly session: BgpSession;
   now = 0;
@@ -236,7 +236,7 @@ describe("a BGP session", () => {
     fixture.receive(MessageType.open, Uint8Array.from([4, 0xfc, 0x01, 0, 180, 10, 0, 0, 1, 0]));
     const [update = ""] = hex(fixture.receive(MessageType.keepalive).messages);
     expect(update).toContain(packed("4002040201 5ba0"));
-    // AS4_PATH
+    // The AS4_PATH attribute has the real four-octet ASN.
     expect(update).toContain(packed("c011060201 fa56ea00"));
   });
 

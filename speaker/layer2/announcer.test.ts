@@ -27,7 +27,7 @@ function handle(input: AnnouncerInput, now: Instant): void {
   }
 }
 
-/** Lets time pass, waking the machine as it asks. */
+/** Lets virtual time pass, and calls the announcer whenever its next timeout is due. */
 function runUntil(end: Instant): void {
   for (
     let next = announcer.nextTimeout();

@@ -38,7 +38,7 @@ beforeEach(() => {
   monitor.setInterfaces([eth0, eth1]);
 });
 
-/** The gateway's answer. */
+/** The gateway's ARP reply, from this MAC address. */
 function answer(mac: MacAddress): Uint8Array {
   return encodeArpPacket({
     ethernetDestination: MAC,
@@ -51,7 +51,7 @@ function answer(mac: MacAddress): Uint8Array {
   });
 }
 
-/** Where the probes go that are sent now. */
+/** Probes the gateway, and describes the interface and the addresses of each ARP request. */
 function probed(now: number): string[] {
   return monitor.probeGateway(now).map(({ interfaceIndex, bytes }) => {
     const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } =

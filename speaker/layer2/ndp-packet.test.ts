@@ -13,7 +13,7 @@ import {
 } from "./ndp-packet.ts";
 
 const mac = fc.uint8Array({ minLength: 6, maxLength: 6 }).map(macAddressFromBytes);
-/** Any but the multicast ones and the unspecified one. */
+/** Generates any IPv6 address, except multicast addresses and "::". */
 const ipv6 = fc
   .bigInt({ min: 1n, max: (0xffn << 120n) - 1n })
   .map((value): IpAddress => ({ family: "IPv6", value }));
@@ -53,7 +53,7 @@ describe("NDP vectors", () => {
     expect(vectors.filter(({ clause }) => clause !== undefined).length).toBeGreaterThanOrEqual(18);
   });
 
-  /** Frames with options that are ignored. */
+  /** The names of the test vectors with options that the decoder ignores. */
   const more = new Set(["captured-linux-probe", "unknown-options"]);
 
   test.each(vectors)("$name", ({ name, bytes: frame, padding, decoded, clause }) => {
@@ -91,7 +91,7 @@ describe("NDP message", () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.integer({ min: 0, max: 7 }), (value, at, bit) => {
         const frame = encodeNeighborMessage(value).slice();
-        // From the addresses on everything is under the checksum.
+        // The checksum covers all bytes from the IPv6 source address, at offset 22, to the end.
         const index = 22 + (at % (frame.length - 22));
         frame[index] = (frame[index] ?? 0) ^ (1 << bit);
         expect(() => decodeNeighborMessage(frame)).toThrow(DecodeError);

@@ -17,7 +17,7 @@ const OTHER_OWN = parseMacAddress("02:00:00:00:00:0b");
 const ASKER = parseMacAddress("02:00:00:00:00:01");
 const NAMED = parseMacAddress("02:00:00:00:00:02");
 const VIP = "fd00::80";
-/** It shares the VIP's solicited-node group. */
+/** Another address with the same solicited-node group as the VIP. */
 const NEIGHBOR = "fd00:1::80";
 
 const plain: NeighborSolicitation = {

@@ -17,16 +17,19 @@ const PROFILE = {
   minimumTtl: 250,
 };
 
-/** One end of the network between a node and its router. */
+/** A node or its router: real `BfdSockets` on in-memory sockets. */
 class End {
   readonly address: string;
   readonly queues = new Map<string, ReceivedBfdPacket[]>();
   readonly posted: FromPacketThread[] = [];
   readonly dropped: string[] = [];
   openError: string | undefined;
-  /** Sockets from before a change can't send any more. */
+  /**
+   * The index of this end's interface. After a test has changed it, older sockets can't send any
+   * more.
+   */
   interfaceIndex = 1;
-  /** The TTL of the packets from here. */
+  /** The TTL with which this end's packets arrive. */
   ttl = 255;
   readonly io: BfdSockets;
   readonly poller = new FakePoller({
@@ -132,7 +135,8 @@ describe("the BFD sessions of a node", () => {
     node.io.replace([watch(router.address)], now);
     run(3_000);
     node.posted.length = 0;
-    // AdminDown and Down in turn, without the node's discriminator. RFC 5880 section 4.1.
+    // The forged packets alternate between AdminDown and Down, and lack the node's discriminator.
+    // RFC 5880 section 4.1.
     const forged = (state: number): Buffer =>
       Buffer.from(`20${state * 4}003180000000100000000${"000f4240".repeat(3)}`, "hex");
     for (let count = 0; count < 1_000; count++) {
@@ -150,7 +154,7 @@ describe("the BFD sessions of a node", () => {
     run(3_000);
     run(90, [router]);
     now += 70;
-    // No descriptor is ready yet when the turn begins.
+    // Only the timer runs, as if the packets had arrived after the loop's wait ended.
     node.io.timeout(now);
     expect(node.states.at(-1)).toBe("Up");
   });

@@ -19,7 +19,10 @@ const FAMILIES = [
   { vip: "fd00::100", pod: "fd00::8:1", lan: "fd00::7", local: ["fe80::7", "::"] },
 ] as const;
 
-/** A node that announces the VIP on eth0. Its kernel routes some clients through the shim. */
+/**
+ * A node that announces the VIP on eth0. Its kernel routes some clients through "shim", a second
+ * interface like the macvlan interface through which a host reaches its pods.
+ */
 class AnnouncingNode {
   readonly behindShim: Set<string>;
   lookups = 0;

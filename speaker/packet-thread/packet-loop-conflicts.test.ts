@@ -1,4 +1,7 @@
-/** Conflict detection and the wait for the data plane, between a scripted elector and the wire. */
+/**
+ * Tests conflict detection and the wait for kube-proxy, with a scripted election and a fake
+ * network.
+ */
 
 import { describe, expect, test } from "vitest";
 import { type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
@@ -28,7 +31,7 @@ import { PacketLoop } from "./packet-loop.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const OTHER_MAC = parseMacAddress("02:00:00:00:00:0b");
-const RIVAL = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:07" };
+const OTHER_LEADER = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:07" };
 const OTHER_TOKEN = createProbeToken(seededRandom(2));
 const WAKE_FD = -800;
 const API_SERVER = { address: "10.96.0.1", port: 443 };
@@ -112,7 +115,7 @@ class LoopWithHost {
     );
   }
 
-  /** Runs a turn every 10 ms. */
+  /** Lets virtual time pass, and runs an iteration of the loop every 10 ms. */
   run(ms = 0): void {
     const end = this.now + ms;
     this.#loop.runIteration();
@@ -152,7 +155,7 @@ class LoopWithHost {
     );
   }
 
-  claims(): AddressBinding[] {
+  bindings(): AddressBinding[] {
     return this.sent().flatMap((frame) => decodeAddressBinding(frame, this.#family) ?? []);
   }
 
@@ -186,12 +189,14 @@ describe.each(FAMILIES)("replies to $family probes", ({ family, vip, other }) =>
     const fixture = new LoopWithHost(family);
     fixture.decide([probe(vip)]);
     const [sent] = fixture.sent();
-    fixture.receive(fixture.replyTo(sent, (_address, token) => encodeLeaderToken(token, RIVAL)));
+    fixture.receive(
+      fixture.replyTo(sent, (_address, token) => encodeLeaderToken(token, OTHER_LEADER)),
+    );
     fixture.receive(fixture.replyTo(sent, (_address, reflected) => reflected));
     fixture.receive(fixture.replyTo(sent));
     const reply = { kind: "reply", address: vip, mac: OTHER_MAC, interfaceIndex: eth0.index };
     expect(fixture.inputs("reply")).toMatchObject([
-      { ...reply, leader: RIVAL },
+      { ...reply, leader: OTHER_LEADER },
       { ...reply, leader: undefined },
       { ...reply, leader: undefined },
     ]);
@@ -227,7 +232,7 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     fixture.sent();
     fixture.receive(request(vip, other, OTHER_TOKEN));
     fixture.receive(request(vip, other));
-    const [toProbe, toClient] = fixture.claims();
+    const [toProbe, toClient] = fixture.bindings();
     expect(decodeLeaderToken(toProbe?.token, OTHER_TOKEN)).toEqual(fixture.elector.identity);
     expect(toClient).toMatchObject({ mac: MAC, isReply: true, token: undefined });
   });
@@ -237,15 +242,15 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     fixture.decide([leads(vip)]);
     fixture.sent();
     fixture.receive(request(vip, other, createProbeToken(seededRandom(1))));
-    expect(fixture.claims()).toMatchObject([{ isReply: true, token: undefined }]);
+    expect(fixture.bindings()).toMatchObject([{ isReply: true, token: undefined }]);
   });
 
   test("returns the token also as a proxy responder", () => {
     const fixture = new LoopWithHost(family);
-    fixture.elector.proxied.set(vip, RIVAL.mac);
+    fixture.elector.proxied.set(vip, OTHER_LEADER.mac);
     fixture.receive(request(vip, other, OTHER_TOKEN));
-    expect(fixture.claims()).toMatchObject([
-      { mac: RIVAL.mac, isReply: true, token: expect.any(Uint8Array) },
+    expect(fixture.bindings()).toMatchObject([
+      { mac: OTHER_LEADER.mac, isReply: true, token: expect.any(Uint8Array) },
     ]);
   });
 
@@ -266,10 +271,10 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     fixture.run(1_000);
     fixture.decide([refresh]);
     fixture.run(40_000);
-    expect(fixture.claims()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length + 1);
+    expect(fixture.bindings()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length + 1);
     fixture.decide([refresh]);
     fixture.run(1_000);
-    expect(fixture.claims()).toMatchObject([{ address: vip, isAnnouncement: true }]);
+    expect(fixture.bindings()).toMatchObject([{ address: vip, isAnnouncement: true }]);
   });
 
   test("answers only probes while it waits for the data plane", () => {
@@ -279,7 +284,7 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     fixture.receive(request(vip, other));
     expect(fixture.sent()).toEqual([]);
     fixture.receive(request(vip, other, OTHER_TOKEN));
-    expect(fixture.claims()).toMatchObject([{ isReply: true, token: expect.any(Uint8Array) }]);
+    expect(fixture.bindings()).toMatchObject([{ isReply: true, token: expect.any(Uint8Array) }]);
   });
 });
 
@@ -304,7 +309,7 @@ describe("the wait for the data plane", () => {
     expect(fixture.inputs("forwarding")).toEqual([]);
     end(fixture);
     expect(fixture.inputs("forwarding")).toEqual(forwarding);
-    expect(fixture.claims()[0]).toMatchObject({ address: vip, isAnnouncement: true });
+    expect(fixture.bindings()[0]).toMatchObject({ address: vip, isAnnouncement: true });
   });
 
   test("ends at once if there is nothing to wait for", () => {
@@ -317,7 +322,7 @@ describe("the wait for the data plane", () => {
     const fixture = new LoopWithHost("IPv4");
     fixture.delayForwarding();
     fixture.decide([leads(vip)]);
-    expect(fixture.claims()).toMatchObject([{ address: vip, isAnnouncement: true }]);
+    expect(fixture.bindings()).toMatchObject([{ address: vip, isAnnouncement: true }]);
     expect(fixture.inputs("forwarding")).toEqual([]);
   });
 });
@@ -333,7 +338,7 @@ function manyAddresses(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `10.0.${index >> 8}.${index & 0xff}`);
 }
 
-test("refreshes stay within the frame budget", () => {
+test("refreshes stay within the rate limit", () => {
   const fixture = new LoopWithHost("IPv4");
   const addresses = manyAddresses(50);
   fixture.decide(addresses.map((address) => leads(address)));

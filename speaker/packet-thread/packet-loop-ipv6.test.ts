@@ -128,7 +128,10 @@ function sendRequest(address = VIP): void {
   );
 }
 
-/** "target S=... to" for each received advertisement. */
+/**
+ * Describes each received advertisement as text: its target, its Solicited flag, and its
+ * destination.
+ */
 function advertisements(): string[] {
   return received().map((message) => {
     const isSolicited = message.kind === "advertisement" && message.solicited;

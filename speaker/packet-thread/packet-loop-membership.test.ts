@@ -190,7 +190,7 @@ function slice(upsert: readonly AddressRow[], isLast = false): void {
 const dropped = (): Readonly<Record<string, number>> => counters.collect().dropped;
 
 describe("loop with membership", () => {
-  test("a turn handles peers, then timeouts, then ARP, then the table", () => {
+  test("an iteration handles peers, then timeouts, then ARP, then the table", () => {
     conclude(led);
     sentFrames();
     story = [];
@@ -199,12 +199,12 @@ describe("loop with membership", () => {
     elector.deadline = now;
     messages.push({ kind: "synced", isSynced: true });
     loop.runIteration();
-    // The client's own frame, received for the first time.
+    // "frame" tells the election that another host was heard: the client that sent the request.
     expect(story).toEqual(["datagram", "timeout", "frame", "synced"]);
     expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
   });
 
-  test("a peer's message in the same turn decides whether a request is answered", () => {
+  test("a peer's message in the same iteration decides whether a request is answered", () => {
     conclude(led);
     sentFrames();
     sendRequest();
@@ -213,7 +213,7 @@ describe("loop with membership", () => {
     expect(dropped()["notOwner"]).toBe(1);
   });
 
-  test("an input that the sockets give back at once goes to the elector in the same turn", () => {
+  test("an input that the sockets return at once reaches the elector in the same iteration", () => {
     electionIo.replies.set("probeKernel", [{ kind: "kernelAlive", address: PEER.address }]);
     conclude(
       { kind: "probeKernel", address: PEER.address },
@@ -405,7 +405,7 @@ describe("while datagrams wait", () => {
     expect(story.at(-1)).toBe("timeout");
   });
 
-  test("a speaker for which each turn is as long as a pause still answers", () => {
+  test("a speaker for which each iteration is as long as a pause still answers", () => {
     conclude(led);
     sentFrames();
     sendRequest();
@@ -414,14 +414,18 @@ describe("while datagrams wait", () => {
       now += PAUSE_MS;
       return drain();
     };
-    for (let iteration = 0; iteration <= MAX_DEFERRAL_MS / PAUSE_MS; iteration++)
+    for (let iteration = 0; iteration <= MAX_DEFERRAL_MS / PAUSE_MS; iteration++) {
       loop.runIteration();
+    }
     expect(sentFrames()).toContain(`answer ${VIP}`);
   });
 });
 
 describe("a speaker that is busy for a minute", () => {
-  /** Returns how much of the election's time has passed. */
+  /**
+   * Keeps the loop busy: calls `work` before each of 1,200 iterations, and each input of the
+   * election takes 50 ms. Returns how much time has passed on the election's clock.
+   */
   function beBusyWith(work: () => void): number {
     const handle = elector.handle.bind(elector);
     elector.handle = (input, at) => {
@@ -456,7 +460,7 @@ describe("after the process was paused", () => {
     expect(elector.lastInputAt, "the elector sees the pause").toBe(now);
   });
 
-  test("after a pause within a turn, it reads what it missed before it answers", () => {
+  test("after a pause within an iteration, it reads what it missed before it answers", () => {
     conclude(led);
     sentFrames();
     sendRequest();
@@ -499,7 +503,7 @@ describe("stopping", () => {
     expect(electionIo.isOpen).toBe(false);
   });
 
-  test("the sockets stay open until the last turn ends", () => {
+  test("the sockets stay open until the last iteration ends", () => {
     stop();
     sendRequest();
     electionIo.waiting.push(datagram(), datagram());
@@ -517,8 +521,9 @@ describe("stopping", () => {
   test("it stops after a timeout if the election never finishes", () => {
     const begun = now;
     let iterations = 0;
-    for (let goesOn = stop(); goesOn && iterations < 100; iterations++)
+    for (let goesOn = stop(); goesOn && iterations < 100; iterations++) {
       goesOn = loop.runIteration();
+    }
     expect(now - begun).toBe(STOP_WITHIN_MS);
     expect(posted.at(-1)).toEqual({ kind: "stopped" });
   });

@@ -24,14 +24,14 @@ const CLIENT_MAC = parseMacAddress("02:00:00:00:00:01");
 const PEERS_FD = -700;
 const ADDRESSES = ["192.0.2.80", "192.0.2.81", "fd00::80", "fd00:1::80"];
 
-/** The decisions of the elector. */
-type Conclusion = {
+/** A decision of the leader election about one VIP. */
+type Decision = {
   readonly kind: "own" | "lose" | "handOver" | "announceAgain" | "refresh";
   readonly address: string;
 };
 /** A decision, a request from the network, or time that passes. */
 type Step =
-  | Conclusion
+  | Decision
   | { readonly kind: "ask"; readonly address: string }
   | { readonly kind: "sleep"; readonly ms: number };
 
@@ -47,7 +47,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 class LoopFixture {
   now = 0;
   readonly led = new Set<string>();
-  /** Led, and being handed over. */
+  /** The VIPs that this node still leads, but is handing over. */
   readonly leaving = new Set<string>();
   readonly #network = new FakePacketNetwork();
   readonly #client = this.#network.open();
@@ -103,11 +103,14 @@ class LoopFixture {
     );
   }
 
-  /** Runs a step and one or two turns. Checks each sent frame against the elector's decisions. */
+  /**
+   * Runs a step and one or two iterations of the loop. Checks each sent frame against the elector's
+   * decisions.
+   */
   perform(taken: Step): void {
     if (taken.kind === "sleep") this.now += taken.ms;
     else if (taken.kind === "ask") this.#ask(taken.address);
-    else this.#conclude(taken);
+    else this.#decide(taken);
     const isAnswerDue = taken.kind === "ask" && this.led.has(taken.address);
     this.#loop.runIteration();
     const answered = this.#check();
@@ -119,10 +122,10 @@ class LoopFixture {
     ).toBe(true);
   }
 
-  #conclude(taken: Conclusion): void {
+  #decide(taken: Decision): void {
     this.#elector.script.set(
       "datagram",
-      [this.#conclusion(taken)].filter((output) => output !== undefined),
+      [this.#outputFor(taken)].filter((output) => output !== undefined),
     );
     this.#electionIo.waiting.push({
       kind: "datagram",
@@ -131,7 +134,7 @@ class LoopFixture {
     });
   }
 
-  #conclusion(taken: Conclusion): ElectionOutput | undefined {
+  #outputFor(taken: Decision): ElectionOutput | undefined {
     const { address } = taken;
     if (taken.kind === "own") {
       const isNew = !this.led.has(address);
@@ -160,7 +163,10 @@ class LoopFixture {
     return this.leaving.has(address) ? undefined : { kind: "announce", address };
   }
 
-  /** The addresses that were answered for. */
+  /**
+   * Asserts that all sent frames are about VIPs that this node leads. Returns the VIPs in the
+   * replies.
+   */
   #check(): string[] {
     const answered: string[] = [];
     for (const { address, isAnswer } of this.#received()) {

@@ -32,7 +32,10 @@ const eth0 = {
   addresses: [{ address: "10.0.0.1", prefixLength: 16 }],
 };
 
-/** Runs a speaker's start in a storm of this frame. Returns the VIPs that it leads afterwards. */
+/**
+ * Starts a speaker while this frame arrives without end. Returns the VIPs that the speaker leads
+ * afterwards.
+ */
 function startInStorm(frame: Uint8Array): Set<string> {
   let now = 0;
   let sent = 0;

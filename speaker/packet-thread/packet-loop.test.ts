@@ -45,7 +45,7 @@ function row(address: string, change: Partial<AddressRow> = {}): AddressRow {
 }
 
 let now: number;
-/** Milliseconds that pass each time the clock is read. 0 means a fast machine. */
+/** The milliseconds that pass each time the clock is read. With 0, work takes no time. */
 let clockStep: number;
 let network: FakePacketNetwork;
 let client: FakePacketSocket;
@@ -257,7 +257,7 @@ describe("loop", () => {
     expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(true);
   });
 
-  test("a flood on one socket leaves the others their turn", () => {
+  test("a flood on one socket doesn't starve the others", () => {
     const loop = start();
     runIterations(loop, 1);
     for (let count = 0; count < MAX_FRAMES_PER_SOCKET + 10; count++) sendRequest("192.0.2.99");

@@ -85,8 +85,9 @@ class Speaker {
 
   /** Runs the loop until the elector has `count` inputs of the kind, or for MAX_ITERATIONS. */
   waitFor(kind: ElectionInput["kind"], count = 1): ElectionInput[] {
-    for (let i = 0; i < MAX_ITERATIONS && this.inputs(kind).length < count; i++)
+    for (let i = 0; i < MAX_ITERATIONS && this.inputs(kind).length < count; i++) {
       this.runIteration();
+    }
     return this.inputs(kind);
   }
 

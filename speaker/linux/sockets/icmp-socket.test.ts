@@ -8,10 +8,10 @@ import { type IcmpSocket, openIcmpSocket } from "./icmp-socket.ts";
 
 /** Two hosts on one network. One of them receives the requests. */
 interface Subject {
-  /** Two programs on the same host, with different identifiers. */
+  /** The sockets of two programs on the same host, with different identifiers. */
   readonly first: IcmpSocket;
   readonly second: IcmpSocket;
-  /** Makes the other host silent. */
+  /** Makes the other host stop answering ping. */
   silence(): void;
   close(): void;
 }

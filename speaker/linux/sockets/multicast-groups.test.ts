@@ -51,7 +51,7 @@ function suite(open: () => Subject): void {
     expect(subject.members()).toEqual([]);
   });
 
-  test("holds more groups than a socket does", () => {
+  test("joins more groups than one socket can", () => {
     const numbers = Array.from({ length: 2 * MAX_GROUPS_PER_SOCKET + 1 }, (_, index) => index + 1);
     for (const number of numbers) subject.groups.join(on(number));
     expect(subject.members()).toHaveLength(numbers.length);

@@ -20,7 +20,7 @@ function frame(mark: number, etherType = 0x0806): Uint8Array {
   return bytes;
 }
 
-/** With the 802.1Q tag of a VLAN. */
+/** A broadcast ARP request with the 802.1Q tag of a VLAN. `mark` identifies it. */
 function tagged(vlan: number, mark: number): Uint8Array {
   const plain = frame(mark);
   return Uint8Array.of(
@@ -106,7 +106,7 @@ function suite({
     expectNothing(pair.a);
   });
 
-  test("a frame that is too long for the buffer is cut", () => {
+  test("a frame that is too long for the buffer is truncated", () => {
     pair.a.send(frame(1));
     expect(next(pair.b, 20)).toEqual(frame(1).subarray(0, 20));
     expectNothing(pair.b);
@@ -224,7 +224,7 @@ describe.skipIf(why !== undefined)(
           const found: (number | undefined)[] = [];
           for (let bytes = next(socket); bytes !== undefined; bytes = next(socket)) {
             if (bytes[11] === 1) found.push(bytes[85]);
-            // The frame that was sent last.
+            // The frame with the mark 9 was sent last, so no more will arrive.
             if (found.includes(9)) break;
           }
           return found;

@@ -18,7 +18,7 @@ const onLinux = describe.skipIf(process.platform !== "linux");
 
 let router: Server | undefined;
 
-/** A router that does this with each connection. */
+/** Starts a TCP server as the router, which passes each connection to `onConnection`. */
 async function listen(onConnection: (socket: Socket) => void): Promise<RouterTarget> {
   router = createServer({ allowHalfOpen: true }, onConnection).listen(0, "127.0.0.1");
   await once(router, "listening");
@@ -74,7 +74,7 @@ onLinux("a connection to a router", () => {
   });
 
   test("is closed when the router has closed its end too", async () => {
-    // The connection's own time limit never ends.
+    // With fake timers, `close` can't resolve through its own timeout, but only through the router.
     const { setTimeout: after } = globalThis;
     vi.useFakeTimers({ toFake: ["setTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -127,7 +127,10 @@ onLinux("a connection to a router", () => {
 });
 
 onLinux("beside another session with the router", () => {
-  /** "connected", or why not. The connection stays until the test ends. */
+  /**
+   * Connects, and resolves to "connected" or to the reason for the failure. The connection stays
+   * open until the test ends.
+   */
   function attempt(target: RouterTarget): Promise<string> {
     return new Promise((resolve) => {
       const connection = connect(target, {
