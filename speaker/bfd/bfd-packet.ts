@@ -3,8 +3,9 @@
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 
-/** The index of a state is its number in the packet. */
+/** The states of a session. The index of a state is its number in the packet. */
 const STATES = ["AdminDown", "Down", "Init", "Up"] as const;
+/** The state of a BFD session. RFC 5880 section 6.2. */
 export type BfdState = (typeof STATES)[number];
 
 /** Why the sender's session left the state Up. */
@@ -15,7 +16,7 @@ export const Diagnostic = {
   administrativelyDown: 7,
 } as const;
 
-/** All intervals are in microseconds. */
+/** The fields of a BFD control packet, with the RFC's names. All intervals are in microseconds. */
 export interface BfdPacket {
   readonly diagnostic: number;
   readonly state: BfdState;
@@ -24,7 +25,7 @@ export interface BfdPacket {
   readonly final: boolean;
   readonly detectMultiplier: number;
   readonly myDiscriminator: number;
-  /** 0 if the sender doesn't know the receiver's discriminator yet. */
+  /** The receiver's identifier for the session, or 0 if the sender doesn't know it yet. */
   readonly yourDiscriminator: number;
   readonly desiredMinTxInterval: number;
   readonly requiredMinRxInterval: number;
@@ -33,7 +34,7 @@ export interface BfdPacket {
 const VERSION = 1;
 const PACKET_LENGTH = 24;
 const FLAG = { poll: 0x20, final: 0x10, authentication: 0x04 } as const;
-/** Herald doesn't support echo packets. */
+/** The Required Min Echo RX Interval that tells the peer that Herald has no echo function. */
 const NO_ECHO = 0;
 
 /**

@@ -21,14 +21,16 @@ import {
 } from "../state-machine/machine.ts";
 import { type BfdPacket, type BfdState, Diagnostic, encodeBfdPacket } from "./bfd-packet.ts";
 
+/** The settings of one session: the values of its BFDProfile, and its discriminator. */
 export interface BfdSettings extends Pick<
   BfdProfile,
   "transmitIntervalMs" | "receiveIntervalMs" | "detectMultiplier" | "passiveMode" | "minimumTtl"
 > {
-  /** Distinguishes the sessions of this node. Not 0. */
+  /** The number that identifies this session in packets (My Discriminator). It must not be 0. */
   readonly discriminator: number;
 }
 
+/** What a BFD session reacts to: a packet from the peer, new settings, a shutdown, or its timer. */
 export type BfdInput =
   /** `ttl` is the TTL, or hop limit, of the received IP packet. */
   | { readonly kind: "packet"; readonly packet: BfdPacket; readonly ttl: number }
@@ -38,6 +40,10 @@ export type BfdInput =
   | { readonly kind: "stop" }
   | { readonly kind: "timeout" };
 
+/**
+ * What a BFD session asks of its caller: to send a packet, or to report a new state or a dropped
+ * packet.
+ */
 export type BfdOutput =
   | { readonly kind: "send"; readonly bytes: Uint8Array }
   /** `isFailure`: the session was up, and the path to the peer or the peer itself failed. */
@@ -46,10 +52,14 @@ export type BfdOutput =
 
 /** Shortest interval between packets while the session isn't up. RFC 5880 section 6.8.3. */
 const SLOW_INTERVAL_MS = 1_000;
-/** Jitter keeps sessions from sending in step. RFC 5880 section 6.8.7. */
+/**
+ * Each transmit interval is multiplied by a random factor from this value to 1, so that sessions
+ * don't send in step. RFC 5880 section 6.8.7.
+ */
 const MIN_JITTER = 0.75;
 const US_PER_MS = 1_000;
 
+/** The state machine of one BFD session. It does no I/O: the caller passes packets and the time. */
 export class BfdSession implements Machine<BfdInput, BfdOutput> {
   #settings: BfdSettings;
   /**
@@ -62,12 +72,13 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   #diagnostic: number = Diagnostic.none;
   /** The last packet of the peer. Undefined if none came within the detection time. */
   #remote: BfdPacket | undefined;
-  /** The peer hasn't confirmed our new intervals yet. */
+  /** Whether a poll sequence is under way: the peer hasn't confirmed the new intervals yet. */
   #isPolling = false;
   #sentAt: Instant = LONG_AGO;
   /** The interval from which `#sendAt` was computed. */
   #intervalMs: number | undefined;
   #sendAt: Instant | undefined;
+  /** When the detection time expires, unless another packet arrives. */
   #detectAt: Instant | undefined;
   #outputs: BfdOutput[] = [];
 
@@ -134,9 +145,10 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 
   /**
-   * Discards a packet for a former session of this node (RFC 5880 section 6.8.6). While its session
-   * is down, FRR never forgets the last discriminator (`bfd_recvtimer_cb` in bfdd/bfd.c), so a
-   * passive end would wait forever. It takes the active role for one packet instead.
+   * Discards a packet for a former session of this node (RFC 5880 section 6.8.6). While FRR's
+   * session is down, FRR never forgets this node's last discriminator (`bfd_recvtimer_cb` in
+   * bfdd/bfd.c), so in passive mode this node would wait forever. It therefore sends one packet
+   * with the new discriminator, even in passive mode.
    */
   #discardStale(packet: BfdPacket, now: Instant): void {
     this.#outputs.push({ kind: "dropped", reason: "bfdUnknownSession" });
@@ -181,7 +193,7 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
     this.#detectAt = undefined;
   }
 
-  /** Returns whether the state has changed. */
+  /** Moves the session to this state, and reports it. Returns false if nothing has changed. */
   #enter(state: BfdState, diagnostic: number): boolean {
     if (state === this.#state) return false;
     const isFailure =
@@ -246,7 +258,7 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 }
 
-/** The state after a packet. RFC 5880 section 6.8.6. */
+/** The next state of this end after a packet with the peer's state. RFC 5880 section 6.8.6. */
 function stateAfter(local: BfdState, remote: BfdState): BfdState {
   if (remote === "AdminDown") return "Down";
   if (local === "Down") {

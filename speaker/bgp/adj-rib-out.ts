@@ -7,6 +7,7 @@ import { formatCommunity } from "../../lib/config/bgp/community.ts";
 import type { Route, Routes } from "../../lib/placement/route.ts";
 import { encodeAnnouncements, encodeWithdrawals, type UpdateContext } from "./update-message.ts";
 
+/** Remembers which routes were sent to one peer, so that only the differences need to be sent. */
 export class AdjRibOut {
   #context: UpdateContext | undefined;
   #sent: Routes = new Map();

@@ -1,12 +1,16 @@
 /**
- * The frame around every BGP message, and the stream that messages arrive in. RFC 4271 sections 4.1
- * and 6.1.
+ * Adds the header to BGP messages, and splits a received TCP stream into messages. RFC 4271
+ * sections 4.1 and 6.1.
  */
 
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import { BgpError, NotificationReason } from "./notification-message.ts";
 
+/**
+ * The type codes in the header of a BGP message. RFC 4271 section 4.1, and RFC 2918 for
+ * ROUTE-REFRESH.
+ */
 export const MessageType = {
   open: 1,
   update: 2,
@@ -16,21 +20,22 @@ export const MessageType = {
 } as const;
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
+/** One received BGP message, whose body isn't decoded yet. */
 export interface Message {
   readonly type: MessageType;
-  /** What follows the header. */
+  /** The bytes after the 19-byte header. */
   readonly body: Uint8Array;
 }
 
 const MARKER_LENGTH = 16;
 const HEADER_LENGTH = 19;
-/** Longest message, header included. */
+/** The maximum length of a BGP message in bytes, including its header. */
 const MAX_LENGTH = 4096;
-/** Longest body. */
+/** The maximum length of a BGP message in bytes, without its header. */
 export const MAX_BODY_LENGTH = MAX_LENGTH - HEADER_LENGTH;
 
 /**
- * The whole message.
+ * Encodes a whole message: the header, followed by the body.
  *
  * @throws RangeError when the body is too long.
  */
@@ -44,7 +49,7 @@ export function encodeMessage(type: MessageType, body: Uint8Array = new Uint8Arr
     .finish();
 }
 
-/** Cuts a stream into messages. It keeps at most one incomplete message. */
+/** Splits a TCP stream into BGP messages. It keeps at most one incomplete message. */
 export class MessageStream {
   #rest = new Uint8Array();
 

@@ -16,7 +16,7 @@ export interface Notification {
   readonly text?: string;
 }
 
-/** The reasons for which Herald ends a session. */
+/** The error codes and subcodes of the NOTIFICATION messages with which Herald ends a session. */
 export const NotificationReason = {
   notSynchronized: { code: 1, subcode: 1 },
   badMessageLength: { code: 1, subcode: 2 },
@@ -39,7 +39,10 @@ const WITH_TEXT: readonly number[] = [2, 4];
 /** The Cease subcodes Administrative Reset, Other Configuration Change, and BFD Down. */
 const TRANSIENT: readonly number[] = [4, 6, 10];
 
-/** The advice for a clash of router IDs, whichever end notices it. */
+/**
+ * The advice to the user if this node and the router have the same router ID, whichever end notices
+ * it.
+ */
 export const ROUTER_ID_ADVICE =
   "Set routerID in the BGPPeer to an ID that no other router or node has";
 
@@ -72,7 +75,10 @@ const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "6/10": "BFD reports that the path is down",
 };
 
-/** An error of the peer that ends the session. The notification goes to the peer. */
+/**
+ * A protocol error of the peer, which ends the session. `notification` is the message to send to
+ * the peer.
+ */
 export class BgpError extends Error {
   override readonly name = "BgpError";
   readonly notification: Notification;
@@ -83,12 +89,15 @@ export class BgpError extends Error {
   }
 }
 
-/** Whether the reason is a single event, which doesn't explain why later connections fail. */
+/**
+ * Whether the NOTIFICATION reports a one-time event, such as a reset by an administrator. Such an
+ * event doesn't explain why later connections fail.
+ */
 export function isTransient({ code, subcode }: Notification): boolean {
   return code === NotificationReason.shutdown.code && TRANSIENT.includes(subcode);
 }
 
-/** The reason in words, with the numbers that routers log. */
+/** Describes a NOTIFICATION for the user, with the code and subcode that routers log. */
 export function describeNotification({ code, subcode, text }: Notification): string {
   const description = DESCRIPTIONS[`${code}/${subcode}`] ?? DESCRIPTIONS[code] ?? "unknown reason";
   const message = text === undefined ? "" : `, with the message ${JSON.stringify(text)}`;
@@ -96,7 +105,7 @@ export function describeNotification({ code, subcode, text }: Notification): str
 }
 
 /**
- * Decodes the body of a message.
+ * Decodes the body of a NOTIFICATION message.
  *
  * @throws DecodeError when it's shorter than two bytes.
  */
@@ -113,7 +122,7 @@ export function decodeNotification(body: Uint8Array): Notification {
   return { ...reason, text: text.replaceAll(/\p{C}/gu, " ") };
 }
 
-/** The body of a message. */
+/** Encodes the body of a NOTIFICATION message: only the code and the subcode. */
 export function encodeNotification({ code, subcode }: Notification): Uint8Array {
   return Uint8Array.of(code, subcode);
 }

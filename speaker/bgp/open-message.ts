@@ -9,12 +9,13 @@ import { ByteWriter } from "../wire/byte-writer.ts";
 import { DecodeError } from "../wire/decode-error.ts";
 import { BgpError, NotificationReason } from "./notification-message.ts";
 
+/** The fields and capabilities of an OPEN message. "Speaker" here means either end of a session. */
 export interface OpenMessage {
   /** The four-octet autonomous system number (ASN). */
   readonly asn: number;
-  /** 0: the session has no hold timer. */
+  /** The hold time that the sender proposes. With 0, the session has no hold timer. */
   readonly holdTimeSeconds: number;
-  /** An IPv4 address as a number. */
+  /** The BGP identifier, also called router ID: an IPv4 address as a number. */
   readonly identifier: number;
   /** The families of routes that the speaker accepts (RFC 4760). */
   readonly families: readonly IpFamily[];
@@ -26,10 +27,14 @@ export interface OpenMessage {
   readonly gracefulRestart: GracefulRestart | undefined;
 }
 
+/** The content of the graceful restart capability. RFC 4724 section 3. */
 export interface GracefulRestart {
   /** The speaker has just restarted. */
   readonly isRestarting: boolean;
-  /** How long the peer keeps the routes of a speaker that is away. At most 4095. */
+  /**
+   * The restart time: how long the peer should keep the sender's routes after the connection has
+   * ended. At most 4095.
+   */
   readonly seconds: number;
 }
 
@@ -49,16 +54,17 @@ const Capability = {
   gracefulRestart: 64,
   fourOctetAsn: 65,
 } as const;
-/** Address family identifiers (AFI), and the subsequent one (SAFI) for unicast. RFC 4760. */
+/** The address family identifier (AFI) of each IP family. RFC 4760. */
 export const AFI: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 2 };
+/** The subsequent address family identifier (SAFI) of unicast routes. RFC 4760. */
 export const SAFI_UNICAST = 1;
 const RESTART_FLAG = 0x8000;
 const MAX_RESTART_SECONDS = 0x0fff;
 const FORWARDING_PRESERVED = 0x80;
-/** A bound for the capabilities that we write ourselves. */
+/** The size of the buffer for the capabilities in Herald's own OPEN, in bytes. */
 const MAX_CAPABILITIES_LENGTH = 64;
 
-/** The body of a message. With `isExtended`, it has the format of RFC 9072. */
+/** Encodes the body of an OPEN message. With `isExtended`, it has the format of RFC 9072. */
 export function encodeOpen(open: OpenMessage, { isExtended = false } = {}): Uint8Array {
   const capabilities = encodeCapabilities(open);
   const { length } = capabilities;
@@ -82,7 +88,7 @@ export function encodeOpen(open: OpenMessage, { isExtended = false } = {}): Uint
   return writer.bytes(capabilities).finish();
 }
 
-/** Whether the body of a message has the format of RFC 9072. */
+/** Whether the body of an OPEN message has the two-octet lengths of RFC 9072. */
 export function isExtendedOpen(body: Uint8Array): boolean {
   return body[FIRST_TYPE_OFFSET - 1] !== 0 && body[FIRST_TYPE_OFFSET] === EXTENDED_LENGTHS;
 }
@@ -116,9 +122,9 @@ function encodeCapabilities({
 }
 
 /**
- * Decodes the body of a message, checked in the order of RFC 4271 section 6.2.
+ * Decodes the body of an OPEN message, and checks it in the order of RFC 4271 section 6.2.
  *
- * @throws BgpError or DecodeError
+ * @throws BgpError for an unacceptable value, DecodeError for a wrong length
  */
 export function decodeOpen(body: Uint8Array): OpenMessage {
   const reader = new ByteReader(body, { clause: "RFC 4271 section 4.2" });
@@ -180,7 +186,7 @@ interface Capabilities {
   gracefulRestart: GracefulRestart | undefined;
 }
 
-/** All capabilities are optional, so one that is malformed counts as absent. */
+/** Reads a list of capabilities into `found`. They are optional, so a malformed one is skipped. */
 function readCapabilities(list: ByteReader, found: Capabilities): void {
   while (list.remaining >= 2) {
     const code = list.u8();
@@ -194,7 +200,7 @@ function readCapabilities(list: ByteReader, found: Capabilities): void {
   }
 }
 
-/** Unknown capabilities are ignored. RFC 5492 section 3. */
+/** Reads one capability into `found`. Unknown capabilities are ignored. RFC 5492 section 3. */
 function readCapability(code: number, value: ByteReader, found: Capabilities): void {
   if (code === Capability.multiprotocol) {
     const afi = value.u16();

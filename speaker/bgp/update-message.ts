@@ -11,7 +11,7 @@ import { ByteWriter } from "../wire/byte-writer.ts";
 import { MAX_BODY_LENGTH } from "./message-stream.ts";
 import { AFI, AS_TRANS, SAFI_UNICAST } from "./open-message.ts";
 
-/** What is the same for all routes of one session. */
+/** The properties of a session that decide how its UPDATE messages are encoded. */
 export interface UpdateContext {
   /** Our ASN for this peer. */
   readonly asn: number;
@@ -64,7 +64,7 @@ const MAX_TWO_OCTET_ASN = 0xffff;
 const LINK_BANDWIDTH = { transitive: 0x0004, nonTransitive: 0x4004 } as const;
 /** The link bandwidth that is announced for each pod: 1 Gbit/s, in bytes per second. */
 const BYTES_PER_POD = 125_000_000;
-/** What routers assume for a route that has no preference of its own. */
+/** The LOCAL_PREF that routers assume for a route without one. Sent if the user sets none. */
 const DEFAULT_LOCAL_PREF = 100;
 
 /** The UPDATE bodies that announce these routes, which share their family and attributes. */

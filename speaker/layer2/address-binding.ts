@@ -12,17 +12,21 @@ import { mayBeAdvertisement } from "./neighbor-frames.ts";
 export interface AddressBinding {
   readonly address: string;
   readonly mac: MacAddress;
-  /** The frame answers a request. */
+  /** Whether the frame answers a request. */
   readonly isReply: boolean;
   /**
    * The frame can change the caches of hosts that didn't ask. A broadcast ARP reply is both a reply
    * and an announcement.
    */
   readonly isAnnouncement: boolean;
+  /** The bytes with which a speaker marks its probes and its replies to them, if there are any. */
   readonly token: Uint8Array | undefined;
 }
 
-/** The claim in a frame, which can contain anything. */
+/**
+ * Decodes which IP address an ARP frame or a neighbor advertisement binds to which MAC address.
+ * Undefined for any other frame, including a malformed one, and if the MAC address isn't unicast.
+ */
 export function decodeAddressBinding(
   bytes: Uint8Array,
   family: IpFamily,
@@ -36,7 +40,10 @@ export function decodeAddressBinding(
   }
 }
 
-/** Hosts also update their caches from the sender of a request (RFC 826, "Packet Reception"). */
+/**
+ * The binding of an ARP packet's sender. A request counts as an announcement, because hosts also
+ * update their caches from its sender (RFC 826, "Packet Reception").
+ */
 function bindingInArp(bytes: Uint8Array): AddressBinding {
   const packet = decodeArpPacket(bytes);
   const isGratuitous = packet.senderProtocolAddress.value === packet.targetProtocolAddress.value;

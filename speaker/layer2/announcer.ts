@@ -21,13 +21,21 @@ import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
 import { encodeNeighborMessage } from "./ndp-packet.ts";
 import { TokenBucket, type RateLimit } from "./token-bucket.ts";
 
-/** When an address is announced, in milliseconds after its schedule began. */
+/**
+ * When an address is announced, in milliseconds after its schedule began. The early repetitions
+ * make up for lost frames. The late ones are for switches that are still finding their paths.
+ */
 export const ANNOUNCE_SCHEDULE_MS: readonly number[] = [
   0, 50, 500, 1500, 3000, 6000, 12_000, 30_000,
 ];
-/** Announcements of one family that leave one interface. */
+/**
+ * The rate limit for announcements, per interface and IP family. With a higher one, switches with
+ * storm control drop frames. With a lower one, a failover of many VIPs takes longer: 1,000 VIPs
+ * need at least 2 s.
+ */
 export const ANNOUNCEMENT_LIMIT: RateLimit = { perSecond: 500, burst: 10 };
 
+/** What an `Announcer` reacts to: VIPs to announce, changes of interfaces, and its timer. */
 export type AnnouncerInput =
   /**
    * `announce` starts the address's schedule on the listed interfaces that are up, and ends it on
@@ -42,12 +50,12 @@ export type AnnouncerInput =
       readonly except?: readonly number[] | undefined;
     }
   | { readonly kind: "cancel"; readonly address: string }
-  /** If the interface had the same MAC before, its schedules continue. */
+  /** The interface can send. If its MAC address is unchanged, its schedules continue. */
   | { readonly kind: "interfaceUp"; readonly interfaceIndex: number; readonly mac: MacAddress }
   | { readonly kind: "interfaceDown"; readonly interfaceIndex: number }
   | { readonly kind: "timeout" };
 
-/** A frame to send. */
+/** An announcement of the VIP `address`, as a frame to send on an interface. */
 export interface AnnouncerOutput {
   readonly interfaceIndex: number;
   readonly bytes: Uint8Array;
@@ -56,13 +64,14 @@ export interface AnnouncerOutput {
   readonly isRepeated: boolean;
 }
 
-/** A schedule that hasn't ended. */
+/** The progress of one VIP through `ANNOUNCE_SCHEDULE_MS` on one interface. */
 interface Schedule {
   readonly beganAt: Instant;
   /** Index of the next announcement in the schedule. */
   step: number;
 }
 
+/** One interface, with the schedules of its VIPs, their next times, and its rate limit. */
 interface Sender {
   readonly mac: MacAddress;
   readonly schedules: Map<string, Schedule>;
@@ -71,14 +80,18 @@ interface Sender {
 }
 
 /**
- * The frame that announces the MAC of the address to the whole network. `step` counts the
- * announcements of the address.
+ * Encodes the frame that tells the whole network that `address` is at `mac`. `step` is the position
+ * in the schedule, from 0.
  */
 export type AnnouncementEncoder = (address: string, mac: MacAddress, step: number) => Uint8Array;
 
+/**
+ * The state machine that repeats the announcements of the VIPs of one IP family, within the rate
+ * limit.
+ */
 export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
   readonly #encode: AnnouncementEncoder;
-  /** By interface. */
+  /** The interfaces that are up, by index. */
   readonly #senders = new Map<number, Sender>();
 
   constructor(encode: AnnouncementEncoder) {
@@ -165,7 +178,8 @@ function popDue(sender: Sender, now: Instant): DueAnnouncement[] {
     const schedule = sender.schedules.get(address);
     due.push({ address, step: schedule?.step ?? 0 });
     if (schedule === undefined) continue;
-    // A refresh doesn't use up a step of the schedule.
+    // An extra announcement for `refresh` comes before the next step is due, and doesn't replace
+    // it.
     if (isDue(nextStepAt(schedule), now)) schedule.step += 1;
     const nextAt = nextStepAt(schedule);
     // After a late wake-up, missed steps are spaced at least a millisecond apart.
@@ -180,7 +194,10 @@ function nextStepAt({ beganAt, step }: Schedule): Instant | undefined {
   return offset === undefined ? undefined : beganAt + offset;
 }
 
-/** For IPv4. The target hardware address is zero, because receivers ignore it (RFC 5227 §3). */
+/**
+ * Encodes a gratuitous ARP: a request for even steps, and a reply for odd ones. The target hardware
+ * address is zero, because receivers ignore it (RFC 5227 §3).
+ */
 export function gratuitousArp(address: string, mac: MacAddress, step: number): Uint8Array {
   const protocolAddress = parseIpAddress(address);
   return encodeArpPacket({
@@ -194,7 +211,10 @@ export function gratuitousArp(address: string, mac: MacAddress, step: number): U
   });
 }
 
-/** For IPv6. The source is the address itself, as if the kernel had it. */
+/**
+ * Encodes an unsolicited neighbor advertisement to all nodes. Its source is the announced IPv6
+ * address itself, as if the kernel had it.
+ */
 export function unsolicitedAdvertisement(address: string, mac: MacAddress): Uint8Array {
   const target = parseIpAddress(address);
   return encodeNeighborMessage({

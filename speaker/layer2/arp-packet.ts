@@ -14,6 +14,7 @@ import {
 } from "../wire/mac-address.ts";
 import { readToken, TOKEN_LENGTH } from "./probe-token.ts";
 
+/** The values of an ARP packet's operation field (`ar$op` in RFC 826). */
 export const ArpOperation = { request: 1, reply: 2 } as const;
 export type ArpOperation = (typeof ArpOperation)[keyof typeof ArpOperation];
 
@@ -26,7 +27,10 @@ export interface ArpPacket {
   readonly senderProtocolAddress: IpAddress;
   readonly targetHardwareAddress: MacAddress;
   readonly targetProtocolAddress: IpAddress;
-  /** In the padding. See `probe-token.ts`. */
+  /**
+   * The bytes with which a speaker marks its probes and its replies to them. They are in the
+   * padding of the frame, which other hosts ignore. `probe-token.ts` has the format.
+   */
   readonly token?: Uint8Array | undefined;
 }
 
@@ -40,9 +44,9 @@ const IPV4_LENGTH = 4;
 export const ARP_FRAME_LENGTH = 42;
 
 /**
- * Decodes an Ethernet frame with an ARP packet, and ignores any padding but a token. Shape: at
- * least 42 bytes. The checks are in the order of RFC 826's "Packet Reception". A frame with a VLAN
- * tag is rejected, because it belongs to another network.
+ * Decodes an Ethernet frame with an ARP packet. The padding is ignored unless it has a speaker's
+ * token. Shape: at least 42 bytes. The checks are in the order of RFC 826's "Packet Reception". A
+ * frame with a VLAN tag is rejected, because it belongs to another network.
  *
  * @throws DecodeError when a rule is broken. The clause names the rule.
  */

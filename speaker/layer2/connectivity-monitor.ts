@@ -10,19 +10,22 @@ import { type MacAddress, macAddressFromBytes, parseMacAddress } from "../wire/m
 import { decodeNeighborReply, encodeNeighborRequest, subnetsOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
 
-/** The next hop of the default route. `address`: canonical text. */
+/** The next hop of the default route, as canonical text, and the interface that leads to it. */
 export interface Gateway {
   readonly interfaceIndex: number;
   readonly address: string;
 }
 
-/** A frame to send. */
+/** An Ethernet frame, and the interface on which to send it. */
 export interface OutgoingFrame {
   readonly interfaceIndex: number;
   readonly bytes: Uint8Array;
 }
 
-/** At most one received frame is reported in this time. */
+/**
+ * The shortest time between two reports of a received frame. The failure detector only needs to
+ * know that frames still arrive, so it isn't told about each one.
+ */
 export const REPORT_INTERVAL_MS = 20;
 /**
  * Time between two probes of the gateway when no node is silent. These probes only keep the
@@ -34,37 +37,48 @@ export const GATEWAY_INTERVAL_MS = { answered: 10_000, unanswered: 1_000 } as co
  * sends more than 15 ARP frames per second.
  */
 export const MIN_GATEWAY_INTERVAL_MS = 100;
-/** Probes are unicast to the gateway's last known MAC. After this many failures, broadcast. */
+/**
+ * The number of unanswered probes after which the gateway is probed by broadcast. Until then,
+ * probes go to its last known MAC address, because some switches answer broadcasts from their
+ * cache.
+ */
 export const BROADCAST_AFTER = 5;
 
 /** Position of the sender's MAC in an Ethernet frame. */
 const SOURCE = { start: 6, end: 12 } as const;
 
+/**
+ * Watches received frames and probes the default gateway, to find out whether this node is
+ * isolated.
+ */
 export class ConnectivityMonitor {
   #interfaces: readonly NetworkInterface[] = [];
-  /** The interface with the node's own address. Others may lead only to pods of this node. */
+  /** The index of the interface with the node's address. Others may lead only to local pods. */
   #nodeInterface: number | undefined;
   #ownMacs: ReadonlySet<MacAddress> = new Set();
   #reportedAt: Instant = LONG_AGO;
   #gateway: Gateway | undefined;
   #gatewayMac: MacAddress | undefined;
-  /** Probes since the gateway's last answer. */
+  /** The number of probes since the gateway's last answer. */
   #unanswered = 0;
   #probedAt: Instant = LONG_AGO;
 
-  /** Undefined until the default gateway has answered. */
+  /** The MAC address of the default gateway. Undefined until the gateway has answered a probe. */
   get gatewayMac(): MacAddress | undefined {
     return this.#gatewayMac;
   }
 
-  /** The usable interfaces of this node. */
+  /** Sets the usable interfaces of this node. */
   setInterfaces(interfaces: readonly NetworkInterface[]): void {
     this.#interfaces = interfaces;
     this.#nodeInterface = interfaces.find(({ isNodeInterface }) => isNodeInterface === true)?.index;
     this.#ownMacs = new Set(interfaces.map(({ mac }) => parseMacAddress(mac)));
   }
 
-  /** The default gateway, undefined when there is none. */
+  /**
+   * Sets the default gateway to probe, or undefined if there is none. A new gateway is probed at
+   * once.
+   */
   setGateway(gateway: Gateway | undefined): void {
     const isSameAddress = gateway?.address === this.#gateway?.address;
     const isSameInterface = gateway?.interfaceIndex === this.#gateway?.interfaceIndex;
@@ -75,17 +89,18 @@ export class ConnectivityMonitor {
   }
 
   /**
-   * Reads a received frame, which can contain anything. Returns true if the caller should report
-   * it: the frame shows that the network works, and no frame was reported in `REPORT_INTERVAL_MS`.
+   * Reads a received frame, which can be malformed. Returns true if the caller should report it to
+   * the failure detector: the frame shows that the network works, and no frame was reported in the
+   * last `REPORT_INTERVAL_MS`.
    */
   frame(interfaceIndex: number, bytes: Uint8Array, now: Instant): boolean {
     if (this.#unanswered > 0 && interfaceIndex === this.#gateway?.interfaceIndex) {
       this.#readAnswer(parseIpAddress(this.#gateway.address), bytes);
     }
     if (now - this.#reportedAt < REPORT_INTERVAL_MS) return false;
-    // Only the node's interface and the gateway's count, because others may lead only to this
-    // node's pods. The gateway's counts because the network between the nodes can be a quiet direct
-    // cable.
+    // Only frames on the node's interface and on the gateway's interface count, because others may
+    // lead only to this node's pods. The gateway's interface is included because the network
+    // between the nodes can be a direct cable without other traffic.
     const leadsOutside = [this.#nodeInterface ?? interfaceIndex, this.#gateway?.interfaceIndex];
     if (!leadsOutside.includes(interfaceIndex)) return false;
     if (bytes.length < SOURCE.end) return false;
@@ -95,7 +110,10 @@ export class ConnectivityMonitor {
     return true;
   }
 
-  /** A probe for the gateway. None if there is no gateway, or if it was just probed. */
+  /**
+   * Returns the ARP request or neighbor solicitation to send to the gateway now. The result is
+   * empty if there is no gateway, or if it was just probed.
+   */
   probeGateway(now: Instant): OutgoingFrame[] {
     if (this.#gateway === undefined || now - this.#probedAt < MIN_GATEWAY_INTERVAL_MS) return [];
     this.#probedAt = now;
@@ -111,6 +129,7 @@ export class ConnectivityMonitor {
     return bytes === undefined ? [] : [{ interfaceIndex: from.index, bytes }];
   }
 
+  /** When the next periodic call of `probeGateway` is due. */
   nextTimeout(): Instant | undefined {
     if (this.#gateway === undefined) return undefined;
     return this.#probedAt + GATEWAY_INTERVAL_MS[this.#unanswered > 0 ? "unanswered" : "answered"];

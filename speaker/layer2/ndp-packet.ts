@@ -17,10 +17,11 @@ import {
 } from "../wire/mac-address.ts";
 import { readToken, TOKEN_LENGTH } from "./probe-token.ts";
 
+/** The fields that neighbor solicitations and advertisements have in common. */
 interface NeighborHeaders {
   readonly ethernetDestination: MacAddress;
   readonly ethernetSource: MacAddress;
-  /** IPv6 addresses. A probe for duplicate address detection has the unspecified source. */
+  /** The source in the IPv6 header. A probe for duplicate address detection has "::". */
   readonly source: IpAddress;
   readonly destination: IpAddress;
   /** The requested or announced address. */
@@ -30,16 +31,19 @@ interface NeighborHeaders {
    * address. In an advertisement, it's the target's.
    */
   readonly linkLayerAddress?: MacAddress | undefined;
-  /** In the Nonce option. See `probe-token.ts`. Other nonces and options are ignored. */
+  /**
+   * The bytes with which a speaker marks its probes and its replies to them, in the Nonce option.
+   * `probe-token.ts` has the format. Other nonces and options are ignored.
+   */
   readonly token?: Uint8Array | undefined;
 }
 
-/** "Who has target?" RFC 4861 §4.3. */
+/** A request for the MAC address of `target`, like an ARP request. RFC 4861 §4.3. */
 export interface NeighborSolicitation extends NeighborHeaders {
   readonly kind: "solicitation";
 }
 
-/** "Target is here." RFC 4861 §4.4. */
+/** A statement of the MAC address of `target`, like an ARP reply. RFC 4861 §4.4. */
 export interface NeighborAdvertisement extends NeighborHeaders {
   readonly kind: "advertisement";
   /** R: the sender is a router. */
@@ -50,8 +54,10 @@ export interface NeighborAdvertisement extends NeighborHeaders {
   readonly override: boolean;
 }
 
+/** One Ethernet frame with either of the two NDP messages that resolve addresses. */
 export type NeighborMessage = NeighborSolicitation | NeighborAdvertisement;
 
+/** The EtherType of an Ethernet frame with an IPv6 packet. */
 export const ETHER_TYPE_IPV6 = 0x86dd;
 /** EtherTypes of VLAN tags: 802.1Q and 802.1ad. */
 const VLAN_ETHER_TYPES: readonly number[] = [0x8100, 0x88a8];
@@ -77,7 +83,7 @@ const LINK_LAYER_ADDRESS = { solicitation: 1, advertisement: 2 } as const;
 /** An option's length, including its type and length fields, is a multiple of this many bytes. */
 const OPTION_UNIT = 8;
 const OPTION_HEADER_LENGTH = 2;
-/** RFC 3971 §5.3.2. */
+/** The type of the Nonce option. RFC 3971 §5.3.2. */
 const NONCE_OPTION = 14;
 const NONCE_OPTION_LENGTH = OPTION_HEADER_LENGTH + TOKEN_LENGTH;
 

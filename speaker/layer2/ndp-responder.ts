@@ -26,7 +26,10 @@ import type { ResponderResult, ReceivingInterface } from "./responder.ts";
 
 const MULTICAST_PREFIX = "33:33:";
 
-/** The answer to a received frame, which can contain anything. */
+/**
+ * Returns the neighbor advertisement that answers a received frame, or the reason why the frame
+ * gets none. A malformed frame causes no exception.
+ */
 export function answerSolicitation(
   bytes: Uint8Array,
   { mac, macFor, tokenFor }: ReceivingInterface,
@@ -63,7 +66,7 @@ export function answerSolicitation(
     target,
     fromRouter: false,
     solicited: !isProbe,
-    // A proxy responder's answer must not override the leader's own (RFC 4861 §7.2.8).
+    // An answer on behalf of the leader must not override the leader's own (RFC 4861 §7.2.8).
     override: answered === mac,
     linkLayerAddress: answered,
     token,
@@ -79,7 +82,7 @@ function macOfRequester({
   return [linkLayerAddress, ethernetSource].find((mac) => mac !== undefined && isUnicastMac(mac));
 }
 
-/** Whether the address belongs to one host, so it's neither multicast nor unknown. */
+/** Whether the MAC address belongs to one host: it isn't multicast, broadcast, or zero. */
 export function isUnicastMac(mac: MacAddress): boolean {
   return mac !== ZERO_MAC && ((macAddressToBytes(mac)[0] ?? 1) & 1) === 0;
 }

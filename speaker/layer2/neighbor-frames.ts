@@ -15,6 +15,7 @@ export interface Subnet {
   readonly mask: bigint;
 }
 
+/** The content of an ARP request or a neighbor solicitation, which asks for the MAC of `target`. */
 export interface NeighborRequest {
   readonly target: IpAddress;
   /** MAC and addresses of the interface that sends the request. */
@@ -22,11 +23,14 @@ export interface NeighborRequest {
   readonly subnets: readonly Subnet[];
   /** Destination MAC. By default broadcast, or for IPv6 the target's solicited-node group. */
   readonly to: MacAddress | undefined;
-  /** See `probe-token.ts`. */
+  /**
+   * The bytes that mark the request as a speaker's probe, to which a leader replies with its
+   * identity.
+   */
   readonly token?: Uint8Array | undefined;
 }
 
-/** The content of an answer: `target` is at `mac`. */
+/** The content of an ARP reply or a solicited neighbor advertisement: `target` is at `mac`. */
 export interface NeighborReply {
   readonly ethernetDestination: MacAddress;
   readonly target: IpAddress;
@@ -39,6 +43,7 @@ const ARP_OPERATION_LOW_BYTE = 21;
 const ICMP_TYPE_OFFSET = 54;
 const NEIGHBOR_ADVERTISEMENT = 136;
 
+/** The subnet of an address of this host, from the length of its prefix. */
 export function subnetOf(own: IpAddress, prefixLength: number): Subnet {
   const bits = own.family === "IPv4" ? 32 : 128;
   return { own, mask: ((1n << BigInt(prefixLength)) - 1n) << BigInt(bits - prefixLength) };
@@ -51,7 +56,7 @@ export function subnetsOf(addresses: readonly OwnAddress[]): Subnet[] {
   );
 }
 
-/** This host's address in the target's subnet. */
+/** This host's address in the target's subnet. Undefined if none of `subnets` contains it. */
 export function ownAddressFor(
   subnets: readonly Subnet[],
   target: IpAddress,
@@ -100,7 +105,10 @@ export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | un
   });
 }
 
-/** The answer in a frame, if it's a valid one. The frame can contain anything. */
+/**
+ * Decodes an ARP reply or a solicited neighbor advertisement. Undefined for any other frame,
+ * including a malformed one.
+ */
 export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): NeighborReply | undefined {
   // Most frames are requests, which don't need to be decoded here.
   const mayBeReply = isIpv6
@@ -115,7 +123,10 @@ export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): Neighbo
   }
 }
 
-/** A cheap test for an IPv6 frame, which saves decoding solicitations. */
+/**
+ * Whether an IPv6 frame has the ICMP type of a neighbor advertisement. This reads only one byte,
+ * and saves decoding the solicitations.
+ */
 export function mayBeAdvertisement(bytes: Uint8Array): boolean {
   return bytes[ICMP_TYPE_OFFSET] === NEIGHBOR_ADVERTISEMENT;
 }
@@ -134,8 +145,8 @@ function replyIn(bytes: Uint8Array): NeighborReply | undefined {
 }
 
 /**
- * Only solicited advertisements count. Without the link-layer address option, the frame's source is
- * the target's MAC (RFC 4861 §4.4).
+ * Decodes a solicited neighbor advertisement. Without the link-layer address option, the frame's
+ * source is the target's MAC (RFC 4861 §4.4).
  */
 function advertisementIn(bytes: Uint8Array): NeighborReply | undefined {
   const message = decodeNeighborMessage(bytes);

@@ -14,7 +14,7 @@ export interface OwnAddress {
 export interface NetworkInterface {
   readonly name: string;
   readonly index: number;
-  /** Lower case with colons. */
+  /** The MAC address, in lower case with colons. */
   readonly mac: string;
   /**
    * The interface has an IPv6 address of any scope, which shows that IPv6 is enabled.
@@ -23,8 +23,8 @@ export interface NetworkInterface {
   readonly hasIpv6?: true;
   readonly addresses?: readonly OwnAddress[];
   /**
-   * Up, with carrier, supports broadcast and ARP, isn't part of a bond or bridge, and isn't
-   * excluded.
+   * Whether the interface can announce VIPs: it's up, has a carrier, supports broadcast and ARP,
+   * isn't part of a bond or bridge, and isn't excluded by the user.
    */
   readonly usable: boolean;
   /**
@@ -77,9 +77,9 @@ export interface LinkState {
 export const MAX_ANNOUNCING_INTERFACES = 1_000;
 
 /**
- * The properties of each link, in order, with the first reason that prevents announcements. An
- * exclusion by the operator comes first, so that the reason doesn't change with the state of the
- * link.
+ * Describes each link, and decides whether it can announce VIPs. A link that can't gets the first
+ * reason that applies. An exclusion by the user comes first, so that the reason doesn't change with
+ * the state of the link.
  */
 export function networkInterfaces(
   links: readonly LinkState[],
@@ -128,7 +128,7 @@ function unusableReason(
   return undefined;
 }
 
-/** Whether two lists are equal. */
+/** Whether two lists have the same interfaces with the same properties, in the same order. */
 export function sameNetworkInterfaces(
   a: readonly NetworkInterface[],
   b: readonly NetworkInterface[],

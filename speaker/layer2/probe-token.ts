@@ -12,9 +12,12 @@
 import type { Random } from "../state-machine/machine.ts";
 import { macAddressFromBytes, macAddressToBytes, parseMacAddress } from "../wire/mac-address.ts";
 
-/** Fits into the 18 bytes that pad an ARP frame, and fills an NDP option of length 2. */
+/**
+ * The bytes of a token. It fits into the 18 bytes that pad an ARP frame, and fills an NDP option of
+ * 16 bytes with its header.
+ */
 export const TOKEN_LENGTH = 14;
-/** "He" in ASCII. */
+/** The first bytes of every token, which tell it from other padding: "He" in ASCII. */
 const MAGIC = [0x48, 0x65] as const;
 const NONCE_OFFSET = 2;
 const FLAGS_OFFSET = 7;
@@ -24,8 +27,9 @@ const SYNCED_FLAG = 2;
 
 /** What a leader or its proxy responder says about itself in its reply to an ARP probe. */
 export interface LeaderIdentity {
+  /** Whether the speaker reaches a majority of the speakers. */
   readonly hasQuorum: boolean;
-  /** The speaker's table is up to date with the API server. */
+  /** Whether the speaker's view of the Services and Nodes is up to date with the API server. */
   readonly isSynced: boolean;
   /**
    * The lowest MAC address of the speaker's node. It's in the token because the network may rewrite
@@ -34,7 +38,7 @@ export interface LeaderIdentity {
   readonly mac: string;
 }
 
-/** A token with a random nonce, for any number of probes. */
+/** Creates the token that a speaker puts into all of its probes. Its nonce is random. */
 export function createProbeToken(random: Random): Uint8Array {
   const token = new Uint8Array(TOKEN_LENGTH);
   token.set(MAGIC);
@@ -42,7 +46,10 @@ export function createProbeToken(random: Random): Uint8Array {
   return token;
 }
 
-/** A copy of the token at the start of the padding or the option, which can contain anything. */
+/**
+ * Returns a copy of the token at the start of an ARP frame's padding or of a Nonce option.
+ * Undefined if the bytes aren't a token.
+ */
 export function readToken(bytes: Uint8Array): Uint8Array | undefined {
   const hasMagic = MAGIC.every((byte, at) => bytes[at] === byte);
   return hasMagic && bytes.length >= TOKEN_LENGTH ? bytes.slice(0, TOKEN_LENGTH) : undefined;
@@ -58,7 +65,10 @@ export function encodeLeaderToken(probe: Uint8Array, leader: LeaderIdentity): Ui
   return token;
 }
 
-/** The leader that replied to the probe. Undefined unless the reply has its inverted nonce. */
+/**
+ * Decodes the identity of the leader from the token of a reply. Undefined unless that token has the
+ * inverted nonce of `probe`, the token that this speaker sent.
+ */
 export function decodeLeaderToken(
   reply: Uint8Array | undefined,
   probe: Uint8Array,
@@ -71,6 +81,7 @@ export function decodeLeaderToken(
   };
 }
 
+/** Whether two tokens have the same nonce, as the probes of one speaker do. */
 export function haveSameNonce(a: Uint8Array, b: Uint8Array): boolean {
   return hasNonce(a, b.subarray(NONCE_OFFSET, FLAGS_OFFSET));
 }

@@ -17,19 +17,22 @@ import { DecodeError } from "../wire/decode-error.ts";
 import { BROADCAST_MAC, type MacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, type ArpPacket, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 
-/** The interface that received a frame. */
+/** The interface that received a frame, and the VIPs for which this node answers there. */
 export interface ReceivingInterface {
   readonly mac: MacAddress;
   /**
-   * The MAC address to answer with for an address (canonical text): the interface's MAC, or the
-   * leader's if this node is the proxy responder. "elsewhere": this node leads the address, but
-   * doesn't announce it here, or not yet. Undefined: this node doesn't answer for the address.
+   * Returns the MAC address with which to answer a request for an IP address (canonical text):
+   *
+   * - The interface's MAC, if this node announces the VIP here.
+   * - The leader's MAC, if this node is the proxy responder for a leader whose speaker is down.
+   * - "elsewhere", if this node leads the VIP, but doesn't announce it here, or not yet.
+   * - Undefined, if this node doesn't answer for the address.
    */
   readonly macFor: (address: string) => MacAddress | "elsewhere" | undefined;
   /**
-   * The token for the reply to another speaker's probe (see `probe-token.ts`). Undefined unless
-   * this node is the leader or the proxy responder on this interface. If there is a token, a leader
-   * replies even before it announces the address.
+   * Returns the token for the reply to another speaker's probe, which proves that a live speaker
+   * answers (see `probe-token.ts`). Undefined unless this node is the leader or the proxy responder
+   * on this interface. If there is a token, a leader replies even before it announces the address.
    */
   readonly tokenFor?: (address: string, probe: Uint8Array) => Uint8Array | undefined;
 }
@@ -56,6 +59,7 @@ export type DropReason =
   /** This node leads the target, but doesn't announce it on this interface, or not yet. */
   | "notOnInterface";
 
+/** The frame to send in reply to a request for the VIP `address`. */
 interface Reply {
   readonly kind: "frame";
   readonly bytes: Uint8Array;
@@ -65,13 +69,20 @@ interface Reply {
 interface Dropped {
   readonly kind: "dropped";
   readonly reason: DropReason;
-  /** Set if this node answers for the target. The request then counts as received. */
+  /**
+   * The requested VIP, if this node answers for it. The request then counts as received in the
+   * metrics.
+   */
   readonly address?: string;
 }
 
+/** What to do with a received ARP or NDP frame: send a reply, or drop the frame for a reason. */
 export type ResponderResult = Reply | Dropped;
 
-/** The answer to a received frame, which can contain anything. */
+/**
+ * Returns the ARP reply that answers a received frame, or the reason why the frame gets none. A
+ * malformed frame causes no exception.
+ */
 export function answerArp(bytes: Uint8Array, receiver: ReceivingInterface): ResponderResult {
   try {
     return answerTo(decodeArpPacket(bytes), receiver);

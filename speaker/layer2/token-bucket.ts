@@ -1,18 +1,20 @@
-/** A token bucket for an interface: at most `perSecond` frames in any second, `burst` at once. */
+/** A rate limiter for frames, route lookups, and reports. The caller passes the time. */
 
 import { type Instant, LONG_AGO } from "../state-machine/machine.ts";
 
+/** A limit of `perSecond` events in any second, of which at most `burst` can happen at once. */
 export interface RateLimit {
   readonly perSecond: number;
   readonly burst: number;
 }
 
 /**
- * The cost of a frame, minus a rounding error. Otherwise, a wake-up exactly at the refill could
- * find 0.9999 and wait again.
+ * The cost of one event, minus a rounding error. Otherwise, a wake-up exactly at the refill could
+ * find 0.9999 tokens and wait again.
  */
 const ONE_TOKEN = 1 - 1e-6;
 
+/** Enforces a `RateLimit`. The bucket starts with `burst` tokens, and each event takes one. */
 export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
@@ -21,12 +23,13 @@ export class TokenBucket {
 
   constructor({ perSecond, burst }: RateLimit) {
     this.#burst = burst;
-    // A second that begins with a full budget must not exceed the maximum either.
+    // Refill more slowly than `perSecond`, so that even a second that begins with a full bucket
+    // stays within the limit.
     this.#perMs = (perSecond - burst) / 1000;
     this.#left = burst;
   }
 
-  /** Whether a frame can be sent now. If so, it counts as sent. */
+  /** Takes a token if there is one, and returns whether there was. */
   trySpend(now: Instant): boolean {
     this.#left = Math.min(this.#burst, this.#left + (now - this.#filledAt) * this.#perMs);
     this.#filledAt = now;
@@ -36,8 +39,8 @@ export class TokenBucket {
   }
 
   /**
-   * When to send again, as of the latest `trySpend`. Once the budget is used up, the sender waits
-   * until half a burst can be sent, because waking up for each frame costs more than sending it.
+   * When to call `trySpend` again. If the latest call left the bucket empty, that's when half a
+   * burst is available, because waking up for each frame costs more than sending it.
    */
   readyAt(): Instant {
     if (this.#left >= ONE_TOKEN) return this.#filledAt;

@@ -5,7 +5,7 @@
 
 import { close, openEventDescriptor, read } from "./libc.ts";
 
-/** The waiting side. */
+/** An eventfd, as the thread that waits for it uses it. */
 export interface EventFd {
   readonly fd: number;
   /** Resets the counter, so that the descriptor isn't readable until the next wake-up. */
@@ -13,7 +13,11 @@ export interface EventFd {
   close(): void;
 }
 
-/** @throws SysError when the process may open no more descriptors. */
+/**
+ * Opens a non-blocking eventfd, see eventfd(2).
+ *
+ * @throws SysError when the process may open no more descriptors.
+ */
 export function openEventFd(): EventFd {
   const fd = openEventDescriptor();
   const counter = new Uint8Array(8);

@@ -5,16 +5,22 @@
  */
 
 const NO_FD = -1;
-/** Bytes: one 64-bit time, then the descriptor in 32 bits. */
+/**
+ * The size of the shared memory in bytes: the time of the last beat (64 bits), and the eventfd (32
+ * bits).
+ */
 const LENGTH = 12;
 
-/** Shared by both threads. Pass its `buffer` to the worker. */
+/**
+ * The time at which a thread last showed that it's alive. Create it in one thread, and pass its
+ * `buffer` to the constructor in the other.
+ */
 export class Heartbeat {
   readonly buffer: SharedArrayBuffer;
   readonly #time: BigInt64Array;
   readonly #wakeFd: Int32Array;
 
-  /** A new heartbeat, or the one that another thread created. */
+  /** Creates a new heartbeat. With `buffer`, attaches to the one from another thread. */
   constructor(buffer?: SharedArrayBuffer) {
     this.buffer = buffer ?? new SharedArrayBuffer(LENGTH);
     this.#time = new BigInt64Array(this.buffer, 0, 1);
@@ -25,7 +31,10 @@ export class Heartbeat {
     }
   }
 
-  /** For the writer: an iteration of its loop has begun. */
+  /**
+   * Records that the writing thread is alive now. That thread calls it in each iteration of its
+   * loop.
+   */
   beat(): void {
     Atomics.store(this.#time, 0, process.hrtime.bigint());
   }
@@ -42,7 +51,7 @@ export class Heartbeat {
     return fd === NO_FD ? undefined : fd;
   }
 
-  /** For the writer: publishes its eventfd. */
+  /** Publishes the eventfd through which the other thread can wake the writing thread. */
   setWakeFd(fd: number): void {
     Atomics.store(this.#wakeFd, 0, fd);
   }

@@ -49,12 +49,15 @@ const MAX_TTL = 255;
 const CLASS_SELECTOR_6 = 0xc0;
 
 const yes = Int32Array.of(1);
-/** Reused by all calls. A thread makes one call at a time, and each thread has its own copy. */
+/**
+ * The buffers for the results of system calls. All calls reuse them, which is safe because a thread
+ * makes one call at a time, and each thread has its own copy.
+ */
 const nameBuffer = new Uint8Array(SOCKADDR_IN6_LENGTH);
 const nameLength = new Uint32Array(1);
 const integer = new Int32Array(1);
 
-/** The received message, and its sender. */
+/** The length of a received datagram, and the address and port of its sender. */
 export interface ReceivedFrom extends IpEndpoint {
   readonly length: number;
 }
@@ -141,7 +144,11 @@ export function setResetOnClose(fd: number): void {
   setOption(fd, { level: SOL_SOCKET, name: SO_LINGER, value: Int32Array.of(1, 0) });
 }
 
-/** @throws SysError EADDRINUSE, EADDRNOTAVAIL, EACCES */
+/**
+ * Binds a socket to a local address and port.
+ *
+ * @throws SysError EADDRINUSE, EADDRNOTAVAIL, EACCES
+ */
 export function bindIp(fd: number, endpoint: IpEndpoint): void {
   const address = encodeSocketAddress(endpoint, hostByteOrder);
   checkErrno("bind", libc().bind(fd, address, address.length));
@@ -170,7 +177,11 @@ export function connectIp(fd: number, endpoint: IpEndpoint): void {
   if (code !== "EINPROGRESS" && code !== "EINTR") throw new SysError({ code, syscall: "connect" });
 }
 
-/** @throws SysError if the connection has failed. The kernel reports each error only once */
+/**
+ * Whether the connection that `connectIp` has started is still pending, or is established.
+ *
+ * @throws SysError if the connection has failed. The kernel reports each error only once.
+ */
 export function connectionState(fd: number): "pending" | "connected" {
   nameLength[0] = integer.byteLength;
   checkErrno("getsockopt", libc().getsockopt(fd, SOL_SOCKET, SO_ERROR, integer, nameLength));
@@ -197,7 +208,7 @@ export function sendToIp(fd: number, bytes: Uint8Array, endpoint: IpEndpoint): v
   );
 }
 
-/** Receives one datagram into `buffer`, cut to its length. Undefined if there is none. */
+/** Receives one datagram, truncated to the length of `buffer`. Undefined if none is waiting. */
 export function receiveFromIp(fd: number, buffer: Uint8Array): ReceivedFrom | undefined {
   nameLength[0] = nameBuffer.length;
   const length = libc().recvfrom(fd, buffer, buffer.length, MSG_DONTWAIT, nameBuffer, nameLength);

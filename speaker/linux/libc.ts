@@ -18,15 +18,18 @@ export const hostByteOrder: ByteOrder =
 
 const AF_NETLINK = 16;
 const AF_PACKET = 17;
+/** The socket type of packet sockets, netlink sockets, and raw IP sockets. socket(2). */
 export const SOCK_RAW = 3;
 const SOCK_NONBLOCK = 0o4000;
 const SOCK_CLOEXEC = 0o2000000;
-/** Non-blocking, and not inherited by child processes. All sockets are opened like this. */
+/** The flags of all sockets: non-blocking, and not inherited by child processes. */
 export const SOCK_FLAGS = SOCK_NONBLOCK | SOCK_CLOEXEC;
 const NETLINK_ROUTE = 0;
+/** The level of the socket options that don't belong to one protocol. socket(7). */
 export const SOL_SOCKET = 1;
 const SO_RCVBUF = 8;
 const SO_ATTACH_FILTER = 26;
+/** The flag with which a send or a receive fails with EAGAIN instead of blocking. */
 export const MSG_DONTWAIT = 0x40;
 const EFD_NONBLOCK = SOCK_NONBLOCK;
 const EFD_CLOEXEC = SOCK_CLOEXEC;
@@ -72,7 +75,7 @@ interface Libc {
   readonly read: Call;
   readonly close: Call;
   readonly setns: Call;
-  /** Returns null if there is no such interface. */
+  /** The name of the interface with this index, from if_indextoname(3). Null if there is none. */
   readonly indexToName: (index: number, buffer: Uint8Array) => string | null;
 }
 
@@ -183,14 +186,17 @@ export function checkErrno(syscall: string, result: number): number {
 }
 
 /**
- * A packet socket with link-layer headers. It receives nothing until it's bound. Non-blocking.
- * Needs CAP_NET_RAW.
+ * Opens a non-blocking packet socket whose frames include the Ethernet header. It receives nothing
+ * until it's bound. Needs CAP_NET_RAW.
  */
 export function openPacketDescriptor(): number {
   return checkErrno("socket", libc().socket(AF_PACKET, SOCK_RAW | SOCK_FLAGS, 0));
 }
 
-/** A NETLINK_ROUTE socket. Non-blocking. */
+/**
+ * Opens a non-blocking NETLINK_ROUTE socket, through which the kernel reports interfaces,
+ * addresses, and routes.
+ */
 export function openNetlinkDescriptor(): number {
   return checkErrno("socket", libc().socket(AF_NETLINK, SOCK_RAW | SOCK_FLAGS, NETLINK_ROUTE));
 }
@@ -216,7 +222,7 @@ export function bindNetlink(fd: number, groups: number): void {
   checkErrno("bind", libc().bind(fd, address.finish(), SOCKADDR_NL_LENGTH));
 }
 
-/** Makes the kernel drop messages for which the program returns 0. */
+/** Attaches a classic BPF program to a socket. The kernel drops packets for which it returns 0. */
 export function attachFilter(fd: number, program: readonly BpfInstruction[]): void {
   // struct sock_fprog: a 16-bit count, then an aligned pointer.
   const fprog = [{ len: program.length, filter: program }];
@@ -252,7 +258,10 @@ export function sendToKernel(fd: number, bytes: Uint8Array): void {
   );
 }
 
-/** Memory that never moves, for structures with pointers. It's never freed, so allocate it once. */
+/**
+ * Allocates memory that the garbage collector never moves, for C structures that contain pointers.
+ * It's never freed, so allocate it once.
+ */
 export function allocateFixed(length: number): {
   readonly address: bigint;
   readonly memory: ArrayBuffer;

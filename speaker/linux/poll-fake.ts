@@ -1,10 +1,8 @@
-/**
- * The fake of `poll.ts`, which never waits. Tests set the descriptors that are ready, and the
- * events during a wait.
- */
+/** The fake of `poll.ts`. Tests decide which descriptors are ready, and what a wait does. */
 
 import type { Poller } from "./poll.ts";
 
+/** A `Poller` that returns at once, and records how long it was asked to wait. */
 export class FakePoller implements Poller {
   /** The descriptors to wait for. */
   readonly descriptors = new Set<number>();

@@ -2,6 +2,7 @@
 
 import { PollSet } from "./libc.ts";
 
+/** A set of file descriptors, and a blocking wait until one of them is ready. */
 export interface Poller {
   /** Adds a descriptor. By default, it's ready when it can be read. */
   add(fd: number, event?: "readable" | "writable"): void;
@@ -16,7 +17,7 @@ export interface Poller {
   wait(timeoutMs: number): readonly number[];
 }
 
-/** A poller over poll(2). */
+/** Creates a `Poller` that waits with poll(2). */
 export function createPoller(): Poller {
   const descriptors = new Set<number>();
   const writable = new Set<number>();

@@ -2,7 +2,7 @@
 
 import { closeSync, writeSync } from "node:fs";
 
-// Any count except zero works, so its byte order doesn't matter.
+// The 8 bytes to write to an eventfd. Any number except zero wakes the reader.
 const one = new Uint8Array(new BigUint64Array([1n]).buffer);
 
 /** Makes the eventfd readable for the thread that waits for it. */

@@ -13,13 +13,17 @@ import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { type MacAddress, parseMacAddress } from "../wire/mac-address.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";
 
-/** An elector that only decides who leads. Its answers and announcements follow from that. */
+/**
+ * The base of fake leader elections. A subclass only decides which VIPs this node takes and loses.
+ * This class derives from that for which VIPs the node answers ARP, and when it announces them.
+ */
 export abstract class FakeElector implements Elector {
   readonly answers = new Map<string, Answer>();
   readonly isIsolated = false;
   readonly isKernelSilent = false;
   identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
 
+  /** The outputs for one input, without the announcements that follow from them. */
   abstract decide(input: ElectionInput, now: number): readonly ElectionOutput[];
   abstract nextTimeout(): number | undefined;
 
@@ -45,9 +49,12 @@ export abstract class FakeElector implements Elector {
   }
 }
 
-/** An elector that answers what the test sets. */
+/**
+ * A fake leader election that records its inputs, and returns the outputs that the test has put
+ * into `script`.
+ */
 export class ScriptedElector extends FakeElector {
-  /** The outputs for the next input of a kind. Used once. */
+  /** The outputs to return for the next input of each kind. An entry is deleted once it's used. */
   readonly script = new Map<ElectionInput["kind"], readonly ElectionOutput[]>();
   readonly inputs: ElectionInput[] = [];
   /** The leaders' MAC addresses, by the address for which this node is the proxy responder. */
@@ -56,7 +63,7 @@ export class ScriptedElector extends FakeElector {
   lastInputAt = 0;
   readonly #onInput: (kind: ElectionInput["kind"]) => void;
 
-  /** @param onInput receives each input, in order */
+  /** @param onInput is called with the kind of each input, so that a test can record their order */
   constructor(onInput: (kind: ElectionInput["kind"]) => void) {
     super();
     this.#onInput = onInput;
@@ -82,7 +89,7 @@ export class ScriptedElector extends FakeElector {
   }
 }
 
-/** An elector that leads each VIP at once if its node is the first candidate. */
+/** A fake leader election in which this node at once leads each VIP whose first candidate it is. */
 export class EagerElector extends FakeElector {
   override identity = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:01" };
   readonly #node: string;
@@ -141,9 +148,9 @@ export class EagerElector extends FakeElector {
 export class FakeElectionIo implements ElectionIo {
   readonly waiting: ElectionInput[] = [];
   readonly performed: string[] = [];
-  /** What an output returns at once. */
+  /** The inputs that `perform` returns at once, by the kind of the output. */
   readonly replies = new Map<string, readonly ElectionInput[]>();
-  /** A datagram that arrives again and again. */
+  /** If set, `drain` returns this datagram on every call, as if the socket were flooded. */
   flood: ElectionInput | undefined;
   isOpen = true;
   readonly #fd: number | undefined;

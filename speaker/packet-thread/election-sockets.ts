@@ -24,11 +24,12 @@ export interface ElectionSocketsSystem {
   openUdpSocket(at: IpEndpoint): UdpSocket;
   connectTcp(to: IpEndpoint): TcpProbe;
   openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
-  /** Counts something that was dropped. */
+  /** Counts a dropped packet or a failed system call under this reason, for the metrics. */
   dropped(reason: string): void;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
+/** Where the election's sockets listen, and how they recognize their replies. */
 export interface ElectionSocketsOptions {
   /** Address and port of the UDP socket. All speakers have the same port. */
   readonly endpoint: IpEndpoint;
@@ -37,11 +38,15 @@ export interface ElectionSocketsOptions {
 }
 
 /**
- * Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping
- * takes up to 0.2 ms.
+ * The most datagrams that one call reads, so that a flood of them doesn't delay ARP replies.
+ * Answering one encrypted ping of another speaker takes up to 0.2 ms.
  */
 const MAX_DATAGRAMS_PER_ITERATION = 16;
 
+/**
+ * The UDP socket for the messages between speakers, and the sockets that probe the kernels of other
+ * nodes. Network errors are counted, and not thrown.
+ */
 export class ElectionSockets implements ElectionIo {
   readonly #system: ElectionSocketsSystem;
   readonly #failures: NetworkFailures;
@@ -91,8 +96,8 @@ export class ElectionSockets implements ElectionIo {
   }
 
   /**
-   * The next waiting datagrams, or none when all are read. After this process was paused, read them
-   * all before you conclude anything from silence.
+   * Reads the next batch of waiting datagrams. The result is empty when all are read. After a pause
+   * of this process, read them all before you conclude that another speaker is silent.
    */
   drain(): ElectionInput[] {
     const inputs: ElectionInput[] = [];
@@ -110,7 +115,10 @@ export class ElectionSockets implements ElectionIo {
     return inputs;
   }
 
-  /** Performs an output and returns what is known at once, such as a failure. */
+  /**
+   * Sends a datagram or a liveness probe for the election. Returns the results that are known at
+   * once, such as a refused connection.
+   */
   perform(output: ElectionIoOutput, now: Instant): ElectionInput[] {
     switch (output.kind) {
       case "datagram":
@@ -121,7 +129,7 @@ export class ElectionSockets implements ElectionIo {
     }
   }
 
-  /** Does what is due. You can call it late, or when nothing is due. */
+  /** Ends the TCP probes that have timed out. You can call it late, or when nothing is due. */
   timeout(now: Instant): [] {
     this.#prober.timeout(now);
     return [];

@@ -19,7 +19,10 @@ import {
   SYN,
 } from "../wire/tcp-frame.ts";
 
-/** Services rarely have this port, so a node doesn't forward the SYN to a pod. */
+/**
+ * The TCP port to which a check sends its SYN. Services rarely use this port, so a node doesn't
+ * forward the SYN to a pod.
+ */
 export const DISCARD_PORT = 9;
 /** A TTL of 1 keeps a router with proxy ARP from passing the check to a node that might answer. */
 const HOPS = 1;
@@ -30,9 +33,13 @@ const ICMP = {
 } as const;
 const ECHO_LENGTH = 8;
 
-/** The echo request uses `sourcePort` as its identifier, and the low 16 bits of `sequence`. */
+/**
+ * The addresses and numbers that identify one check of a host. The TCP SYN uses all of them. The
+ * echo request uses `sourcePort` as its identifier, and the low 16 bits of `sequence`.
+ */
 export type HostCheck = Pick<TcpAttempt, "source" | "target" | "sourcePort" | "sequence">;
 
+/** Encodes the two Ethernet frames of a check: the echo request and the TCP SYN. */
 export function encodeHostCheck(check: HostCheck, link: EthernetAddresses): Uint8Array[] {
   return [
     encodeEcho(check, link),
@@ -56,7 +63,7 @@ function encodeEcho(
   return encodeIpFrame({ source, target, hops: HOPS, protocol, payload }, link);
 }
 
-/** Only ICMPv6 includes a pseudo-header (RFC 4443 §2.3). */
+/** The checksum of an echo request. Only ICMPv6 includes a pseudo-header (RFC 4443 §2.3). */
 function echoChecksum(echo: Uint8Array, source: IpAddress, target: IpAddress): number {
   if (target.family === "IPv4") return internetChecksum(0, echo);
   const addresses = [ipAddressToBytes(source), ipAddressToBytes(target)];
@@ -64,8 +71,10 @@ function echoChecksum(echo: Uint8Array, source: IpAddress, target: IpAddress): n
 }
 
 /**
- * The address (canonical text) whose check the frame answers, with an echo reply, an RST, or a
- * SYN-ACK. The frame can contain anything.
+ * Decodes a host's answer to a check: an echo reply, an RST, or a SYN-ACK. Returns the host's IP
+ * address as canonical text, or undefined for any other frame, including a malformed one.
+ *
+ * @param checkOf returns the check that was sent to an address, if there is one
  */
 export function decodeHostAnswer(
   frame: Uint8Array,
@@ -78,7 +87,7 @@ export function decodeHostAnswer(
     const icmp = ICMP[check.target.family];
     if (protocol !== icmp.protocol) return isTcpAnswer(frame, check) ? source : undefined;
     if (rest.u8() !== icmp.reply) return undefined;
-    // The code and the checksum.
+    // Skip the ICMP code and the checksum.
     rest.skip(3);
     const isOurs = rest.u16() === check.sourcePort && rest.u16() === (check.sequence & 0xffff);
     return isOurs ? source : undefined;

@@ -25,13 +25,18 @@ import {
 import type { NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
 
+/** The sockets, interfaces, and random numbers that a `HostChecker` needs. Tests pass fakes. */
 export interface HostCheckerSystem {
   readonly poller: Pick<Poller, "add" | "remove">;
   readonly random: Random;
   readonly failures: NetworkFailures;
   /** All interfaces of this node. */
   interfaces(): readonly NetworkInterface[];
-  /** @throws SysError */
+  /**
+   * Opens a packet socket on the interface that sends checks and receives their answers.
+   *
+   * @throws SysError
+   */
   openHostCheckSocket(index: number, family: IpFamily, ports: HostCheckPorts): PacketSocket;
 }
 
@@ -39,9 +44,15 @@ type CheckRequest = Omit<Extract<ElectionOutput, { kind: "checkHost" }>, "kind">
 
 /** How long an answer counts after its check, and how long an unused socket stays open. */
 export const ANSWER_WITHIN_MS = 5_000;
-/** Checks per millisecond. The answers to a larger burst could overflow the socket's buffer. */
+/**
+ * The most checks sent per millisecond. The answers to a larger burst could overflow the socket's
+ * buffer.
+ */
 export const CHECKS_PER_BATCH = 32;
-/** Each check can have two answers. Reading twice as many frames lets the thread catch up. */
+/**
+ * The most frames read from a socket in one iteration of the packet thread's loop. Each check can
+ * have two answers, and reading twice as many frames lets the thread catch up.
+ */
 const MAX_FRAMES_PER_ITERATION = 4 * CHECKS_PER_BATCH;
 /** Bytes kept of a frame. Enough for the headers of Ethernet, IP, and TCP. */
 const FRAME_BYTES = 128;
@@ -65,15 +76,19 @@ interface Source {
   readonly interfaceIndex: number;
 }
 
+/**
+ * Sends an ICMP echo request and a TCP SYN to each host that the election asks about, and reports
+ * `hostAlive` for those that answer. A host that doesn't answer causes no report.
+ */
 export class HostChecker implements LoopPart {
   readonly #system: HostCheckerSystem;
   readonly #sourcePort: number;
   readonly #sequence: number;
-  /** By descriptor. */
+  /** The open sockets, by file descriptor. */
   readonly #sockets = new Map<number, OpenSocket>();
   /** Checks to send, by address and MAC address. */
   readonly #queued = new Map<string, CheckRequest>();
-  /** Checks without an answer by address, oldest first. */
+  /** The checks that were sent and have no answer yet, by IP address, oldest first. */
   readonly #pending = new Map<string, PendingCheck>();
   readonly #buffer = new Uint8Array(FRAME_BYTES);
   #nextBatchAt: Instant = LONG_AGO;
@@ -152,7 +167,11 @@ export class HostChecker implements LoopPart {
     }
   }
 
-  /** @throws SysError */
+  /**
+   * Sends the frames of one check. Does nothing without the interface, or without a source address.
+   *
+   * @throws SysError
+   */
   #send({ address, mac, interfaceIndex }: CheckRequest, now: Instant): void {
     const interfaces = this.#system.interfaces();
     const via = interfaces.find(({ index }) => index === interfaceIndex);
@@ -176,7 +195,12 @@ export class HostChecker implements LoopPart {
     for (const frame of encodeHostCheck(check, link)) socket.send(frame);
   }
 
-  /** @throws SysError */
+  /**
+   * Returns the socket for the interface and family, opens it if necessary, and postpones its
+   * closing.
+   *
+   * @throws SysError
+   */
   #open(interfaceIndex: number, family: IpFamily, now: Instant): PacketSocket {
     const closeAt = now + ANSWER_WITHIN_MS;
     const open = [...this.#sockets.values()].find(

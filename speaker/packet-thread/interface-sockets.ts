@@ -31,16 +31,17 @@ import {
 import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
 
+/** The system calls and other parts that `InterfaceSockets` needs. Tests pass fakes. */
 export interface InterfaceSocketsSystem extends Omit<
   Layer2DriverSystem,
   "send" | "isOwnMac" | "gatewayRole" | "kernelAnswers"
 > {
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
-  /** See `arp-ignore.ts`. */
+  /** Whether the kernel answers ARP for all its addresses on each interface (`arp_ignore=0`). */
   kernelAnswersForAllInterfaces(): boolean;
   /**
-   * A socket for ARP, or for NDP.
+   * Opens a packet socket on the interface: for ARP if the family is IPv4, and for NDP otherwise.
    *
    * @throws SysError
    */
@@ -48,14 +49,18 @@ export interface InterfaceSocketsSystem extends Omit<
   post(message: FromPacketThread): void;
 }
 
+/** The settings that decide which interfaces announce VIPs. */
 export interface InterfaceSocketsOptions {
-  /** Interfaces that never announce. */
+  /** Patterns for the names of the interfaces that never announce a VIP. */
   readonly exclude: readonly Pick<RegExp, "test">[];
   /** The address where other speakers reach this node, as canonical text. */
   readonly nodeAddress: string;
 }
 
-/** Frames read from one socket per turn, so that a flood on one interface can't starve others. */
+/**
+ * The most frames read from one socket in one iteration of the packet thread's loop, so that a
+ * flood on one interface can't starve the others.
+ */
 export const MAX_FRAMES_PER_SOCKET = 64;
 /** Bytes kept of a frame. An ARP packet has 42, a neighbor solicitation 86. */
 const FRAME_BYTES = 2048;
@@ -65,12 +70,16 @@ const FRAME_BYTES = 2048;
  */
 const IPVS_INTERFACE = "kube-ipvs0";
 
+/**
+ * Keeps an ARP and an NDP socket open on each usable interface, and sends and receives their
+ * frames.
+ */
 export class InterfaceSockets implements LoopPart {
   readonly layer2: Layer2Driver;
   readonly #system: InterfaceSocketsSystem;
   readonly #options: InterfaceSocketsOptions;
   readonly #connectivity = new ConnectivityMonitor();
-  /** By interface, one map for ARP and one for NDP. */
+  /** The open sockets by interface index. The IPv4 ones are for ARP, and the IPv6 ones for NDP. */
   readonly #sockets: Readonly<Record<IpFamily, Map<number, PacketSocket>>> = {
     IPv4: new Map(),
     IPv6: new Map(),
@@ -114,7 +123,7 @@ export class InterfaceSockets implements LoopPart {
     }
     const at = this.#byFd.get(fd);
     const socket = at === undefined ? undefined : this.#sockets[at.family].get(at.interfaceIndex);
-    // The socket was closed earlier in this turn.
+    // The socket was closed earlier in this iteration of the loop.
     if (at === undefined || socket === undefined) return [];
     const inputs: ElectionInput[] = [];
     for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
@@ -155,7 +164,10 @@ export class InterfaceSockets implements LoopPart {
     for (const frame of this.#connectivity.probeGateway(now)) this.#send(frame);
   }
 
-  /** Conflict detection: sends an ARP request or a neighbor solicitation for the address. */
+  /**
+   * Asks whether another host uses the address, with an ARP request or a neighbor solicitation on
+   * each of the interfaces. With `to`, the frames go only to that MAC address.
+   */
   probe(address: string, interfaces: readonly NetworkInterface[], to?: string): void {
     this.layer2.recordProbe(address);
     for (const { index, mac, addresses = [] } of interfaces) {
@@ -171,13 +183,20 @@ export class InterfaceSockets implements LoopPart {
     }
   }
 
-  /** The default gateways of this node, best first. */
+  /**
+   * Sets the default gateways of this node, best first. The best one on a usable interface is
+   * probed.
+   */
   setGateways(gateways: readonly GatewayRoute[]): void {
     this.#gateways = gateways;
     this.#chooseGateway();
   }
 
-  /** Opens and closes sockets to match the interfaces, and reports any change. */
+  /**
+   * Opens and closes sockets to match the node's present interfaces. If the interfaces have
+   * changed, or if `kind` is "started", tells the main thread, and returns an input for the
+   * election.
+   */
   syncSockets(kind: "started" | "interfaces"): ElectionInput[] {
     const { nodeAddress, exclude } = this.#options;
     const opened = networkInterfaces(this.#system.interfaces.links(), exclude).map((link) =>
@@ -197,6 +216,7 @@ export class InterfaceSockets implements LoopPart {
     return [{ kind: "interfaces", interfaces: current }];
   }
 
+  /** Whether the kernel may have the address on an interface. With IPVS, that's assumed for all. */
   #mayHaveAddress(address: string): boolean {
     return this.#interfaces.some(({ name, addresses = [] }) => {
       return name === IPVS_INTERFACE || addresses.some((own) => own.address === address);
@@ -242,7 +262,10 @@ export class InterfaceSockets implements LoopPart {
     return this.syncSockets("interfaces");
   }
 
-  /** Opens the missing sockets of an interface, and reports its MAC address. */
+  /**
+   * Opens the missing sockets of an interface, and tells `layer2` its MAC address. Returns the
+   * interface, marked as down or as without IPv6 if a socket can't be opened.
+   */
   #open(link: NetworkInterface): NetworkInterface {
     const before = this.#interfaces.find(({ index, usable }) => usable && index === link.index);
     const isSameMac = before?.mac === link.mac;

@@ -17,6 +17,7 @@ import { SysError } from "../linux/sys-error.ts";
 import type { Instant } from "../state-machine/machine.ts";
 import type { NetworkFailures } from "./network-failures.ts";
 
+/** The system calls and counters that a `LivenessProber` needs. Tests pass fakes. */
 export interface LivenessProberSystem {
   connectTcp(to: IpEndpoint): Connection["stream"];
   openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
@@ -25,6 +26,7 @@ export interface LivenessProberSystem {
   readonly failures: NetworkFailures;
 }
 
+/** The addresses and identifiers of the liveness probes. */
 export interface LivenessProberOptions {
   /** Source address of the probes, and the port to probe. */
   readonly endpoint: IpEndpoint;
@@ -37,9 +39,9 @@ export interface LivenessProberOptions {
  * 6298 §2), which is too late, so the next probe makes a new attempt instead.
  */
 const CONNECT_WITHIN_MS = 300;
-/** Maximum number of concurrent TCP probes. */
+/** The maximum number of concurrent TCP probes. Beyond it, a node gets only the ICMP probe. */
 export const MAX_CONNECTIONS = 64;
-/** Echo replies read per turn. */
+/** The most ICMP echo replies read in one iteration of the packet thread's loop. */
 const MAX_REPLIES_PER_ITERATION = 256;
 
 type Answer = Extract<ElectionInput, { kind: "kernelAlive" }>;
@@ -50,6 +52,10 @@ interface Connection {
   readonly begun: Instant;
 }
 
+/**
+ * Probes other nodes by TCP and ICMP, and reports `kernelAlive` for each answer. A node that
+ * doesn't answer causes no report.
+ */
 export class LivenessProber {
   readonly #system: LivenessProberSystem;
   readonly #endpoint: IpEndpoint;
@@ -60,7 +66,11 @@ export class LivenessProber {
    */
   readonly #connections = new Map<number, Connection>();
 
-  /** @throws SysError EPERM without CAP_NET_RAW, EADDRNOTAVAIL */
+  /**
+   * Opens the ICMP socket.
+   *
+   * @throws SysError EPERM without CAP_NET_RAW, EADDRNOTAVAIL
+   */
   constructor(options: LivenessProberOptions, system: LivenessProberSystem) {
     this.#system = system;
     this.#endpoint = options.endpoint;
@@ -101,7 +111,7 @@ export class LivenessProber {
     return [{ kind: "kernelAlive", address }];
   }
 
-  /** Drops connections without an answer. */
+  /** Aborts the connection attempts that have had no answer for `CONNECT_WITHIN_MS`. */
   timeout(now: Instant): void {
     for (const connection of this.#connections.values()) {
       if (connection.begun + CONNECT_WITHIN_MS > now) return;

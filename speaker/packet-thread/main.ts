@@ -109,7 +109,11 @@ function createElection(): Election {
   return new Election(options, random, () => systemClock.wallMs());
 }
 
-/** @throws SysError with a full sentence if the port is in use */
+/**
+ * Opens the sockets for the messages between speakers, and for the liveness probes.
+ *
+ * @throws SysError with a full sentence if the port is in use
+ */
 function openElectionSockets(): ElectionSockets {
   const endpoint = { address: membership.bindAddress, port: membership.bindPort };
   return new ElectionSockets(

@@ -27,15 +27,20 @@ const PEER_GONE: readonly string[] = [
 /** Only a bug in Herald causes these errors, so they are thrown. */
 const PROGRAMMING_ERRORS: readonly string[] = ["EBADF", "ENOTSOCK", "EFAULT", "ENOSYS"];
 
+/** Where network errors are reported: the metrics and the log. */
 export interface NetworkFailuresSystem {
-  /** Counts something that was dropped. */
+  /** Counts a dropped packet or a failed system call under this reason, for the metrics. */
   dropped(reason: string): void;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
+/** Counts the failed system calls of sockets, so that a network problem doesn't end the thread. */
 export class NetworkFailures {
   readonly #system: NetworkFailuresSystem;
-  /** Event and error code of the warnings so far. At most one for each call and code. */
+  /**
+   * The operations and error codes for which a warning was logged, so that each is logged only
+   * once.
+   */
   readonly #warnedOf = new Set<string>();
 
   constructor(system: NetworkFailuresSystem) {

@@ -9,8 +9,8 @@ interface Counts {
 }
 
 /**
- * Counters by address, and of drops by reason. An address has counters from its first announcement
- * until it leaves the table.
+ * Counts the ARP and NDP frames of each VIP, and the dropped packets by reason. A VIP has counters
+ * from the time when this node first leads it until it leaves the address table.
  */
 export class PacketCounters {
   readonly #addresses = new Map<string, Counts>();
@@ -23,11 +23,12 @@ export class PacketCounters {
     }
   }
 
-  /** The address has left the table, so its counters are deleted. */
+  /** Deletes the counters of a VIP that has left the address table. */
   forget(address: string): void {
     this.#addresses.delete(address);
   }
 
+  /** Adds 1 to a counter of the VIP. Does nothing unless `startCounting` was called for it. */
   count(address: string, what: keyof Counts): void {
     const counts = this.#addresses.get(address);
     if (counts !== undefined) counts[what] += 1;
@@ -38,6 +39,7 @@ export class PacketCounters {
     this.#dropped.set(reason, (this.#dropped.get(reason) ?? 0) + 1);
   }
 
+  /** The present values of all counters, as a message for the main thread. */
   collect(): Omit<Extract<FromPacketThread, { readonly kind: "counters" }>, "bfd"> {
     const addresses: AddressCounters[] = [...this.#addresses].map(([address, counts]) => ({
       address,

@@ -15,12 +15,16 @@ import type { Instant, Random } from "../state-machine/machine.ts";
 import type { BfdSockets } from "./bfd-sockets.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 
-/** A part of the loop that has sockets. `ready` and `timeout` return what the elector must know. */
+/**
+ * A component with its own sockets and timers, which the packet thread's loop drives. `ready` and
+ * `timeout` return inputs for the leader election.
+ */
 export interface LoopPart {
+  /** Whether the file descriptor belongs to this part. */
   uses(fd: number): boolean;
   /** Reads a limited amount from one of the part's descriptors, which stays ready if more waits. */
   ready(fd: number, now: Instant): readonly ElectionInput[];
-  /** Does what is due. */
+  /** Runs the part's timers that are due. */
   timeout(now: Instant): readonly ElectionInput[];
   /** When to call `timeout` if nothing else happens before. */
   nextTimeout(): Instant | undefined;
@@ -30,57 +34,76 @@ export interface LoopPart {
 /** The sockets of the leader election. */
 export interface ElectionIo extends LoopPart {
   /**
-   * The next waiting datagrams, or none when all are read. After a pause of this process, read them
-   * all.
+   * Reads the next batch of waiting datagrams. The result is empty when all are read. After a pause
+   * of this process, read them all, because other nodes may have taken its VIPs.
    */
   drain(): readonly ElectionInput[];
-  /** Performs an output and returns what is known at once, such as a failure. */
+  /**
+   * Sends a datagram or a liveness probe for the election. Returns the results that are known at
+   * once, such as a refused connection.
+   */
   perform(output: ElectionIoOutput, now: Instant): ElectionInput[];
 }
 
-/** The BFD sessions. */
+/** The BFD sessions with their sockets, as the loop uses them. */
 export type BfdIo = LoopPart & Pick<BfdSockets, "replace" | "counters">;
 
-/** What the loop uses. Tests pass fakes. */
+/**
+ * The clock, the sockets, the channel to the main thread, and the state machines that the loop
+ * uses.
+ */
 export interface PacketLoopSystem {
   readonly clock: Pick<Clock, "now" | "wallMs">;
   readonly random: Random;
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
-  /** Readable when messages wait. */
+  /** The eventfd that the main thread makes readable after it has sent a message. */
   readonly wake: Pick<EventFd, "fd" | "drain">;
   /**
-   * A socket for ARP, or for NDP.
+   * Opens a packet socket on the interface: for ARP if the family is IPv4, and for NDP otherwise.
    *
    * @throws SysError
    */
   openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
   /**
-   * A socket for the answers to host checks.
+   * Opens a packet socket for the ping and the TCP SYN that check whether a host is alive.
    *
    * @throws SysError
    */
   openHostCheckSocket(index: number, family: IpFamily, ports: HostCheckPorts): PacketSocket;
   /** The next message from the main thread, if there is one. */
   receive(): PacketThreadMessage | undefined;
+  /** Sends a message to the main thread. */
   post(message: FromPacketThread): void;
-  /** A slice of the table has been read, so the main thread can send another. */
+  /**
+   * Tells the main thread that a slice of the address table, which is a batch of changed rows, has
+   * been applied, so that it can send another.
+   */
   sliceRead(): void;
-  /** Called once a turn, to show that the thread is alive. */
+  /** Shows the liveness probe that the thread isn't stuck. The loop calls it in each iteration. */
   beat(): void;
-  /** Frees memory after a burst. Can take milliseconds. */
+  /** Returns free memory to the kernel after a burst of work. Can take milliseconds. */
   trimHeap(): void;
   readonly counters: PacketCounters;
   readonly elector: Elector;
-  /** If undefined, new addresses are announced at once. */
+  /**
+   * Delays the announcement of a VIP until kube-proxy forwards its traffic. If undefined, new VIPs
+   * are announced at once.
+   */
   readonly forwarding?: ForwardingWait | undefined;
-  /** See `arp-ignore.ts`. If undefined, the kernel counts as not answering. */
+  /**
+   * Whether the kernel answers ARP for all of its addresses on each interface (`arp_ignore` is 0).
+   * Without this function, the answer is no.
+   */
   readonly kernelAnswersForAllInterfaces?: () => boolean;
-  /** If undefined, there are no routes. */
+  /**
+   * Looks up the interface through which the kernel routes to an address. Without this function, no
+   * address has a route.
+   */
   readonly interfaceTo?: RouteLookup;
   readonly bfd?: BfdIo | undefined;
   readonly electionIo: ElectionIo;
 }
 
-/** The outputs that the sockets perform. The loop performs the others. */
+/** The outputs of the election that `ElectionIo` sends. The loop handles the others. */
 export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "probeKernel" }>;

@@ -1,11 +1,11 @@
 /**
- * The main loop of the packet thread. Each turn waits, passes inputs to the state machines,
+ * The main loop of the packet thread. Each iteration waits, passes inputs to the state machines,
  * performs their outputs, and computes the next wait. The loop has no timers, and reaches the
  * outside only through `PacketLoopSystem`.
  *
- * The order in a turn matters (docs/contributing/leadership.md): first messages from peers, then
- * timeouts, then ARP and NDP. So a process that was paused learns that it lost its addresses before
- * it answers for them.
+ * The order in an iteration matters (docs/contributing/leadership.md): first messages from peers,
+ * then timeouts, then ARP and NDP. So a process that was paused learns that it lost its addresses
+ * before it answers for them.
  */
 
 import { STOP_STEPS_MS } from "../both-threads/stop-times.ts";
@@ -22,28 +22,45 @@ import { NetworkFailures } from "./network-failures.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
 
-/** Longest wait. A thread whose heartbeat is much older than this is stuck. */
+/**
+ * The longest time that the loop waits for its sockets. Each iteration updates the heartbeat that
+ * the liveness probe checks, so this must stay well below that probe's limit. A shorter time wakes
+ * an idle speaker more often.
+ */
 export const MAX_WAIT_MS = 500;
-/** Time per turn for reading the table. The rest waits for the next turn, after the packets. */
+/**
+ * The time per iteration for the main thread's messages, such as changes of the address table. The
+ * rest waits for the next iteration. A longer time delays ARP replies while a large table arrives.
+ */
 const TABLE_BUDGET_MS = 1;
 /** How long after the last change of the table the thread frees the memory that the change used. */
 export const TRIM_AFTER_MS = 10_000;
-/** Longest time for handing over addresses and leaving. Then the thread ends anyway. */
+/**
+ * The longest time for handing the VIPs over and leaving the membership at shutdown. After it, the
+ * thread ends anyway.
+ */
 export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
 /**
  * The longest chain of inputs in which each input is caused by the one before. A longer chain is an
  * endless loop. Only the depth counts and not the number of inputs, so no flood reaches this limit.
  */
 const MAX_CHAIN_LENGTH = 100;
-/** An overload is logged once it has set the election's clock back by this time. */
+/**
+ * The election's clock runs slower while the speaker is overloaded. When it has fallen this far
+ * behind the real time, the speaker logs a warning.
+ */
 const REPORT_OVERLOAD_MS = 10_000;
 
-/** A slice of the table, and how many of its changes have been applied. */
+/** A batch of changes of the address table, and how many of them have been applied. */
 interface SliceCursor {
   readonly slice: TableSlice;
   position: number;
 }
 
+/**
+ * The event loop that connects the sockets and the main thread with the election, ARP, NDP, and
+ * BFD.
+ */
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
@@ -54,8 +71,9 @@ export class PacketLoop {
   readonly #hostChecker: HostChecker;
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
-  /** The slice that is being read. */
+  /** The batch of changes of the address table that is partly applied, if there is one. */
   #slice: SliceCursor | undefined;
+  /** Whether the first complete address table has been passed to the election. */
   #isReady = false;
   /**
    * Messages from the main thread may be waiting. True at first, because the earliest messages
@@ -64,12 +82,12 @@ export class PacketLoop {
   #mayHaveMessages = true;
   /** When to free memory. Undefined if the table hasn't changed since memory was last freed. */
   #trimAt: Instant | undefined;
-  /** When the wait of this turn began, and when it ends at the latest. */
+  /** When the wait of this iteration began, and when it ends at the latest. */
   #waitsSince: Instant = 0;
   #wakeAt: Instant = 0;
-  /** How long the last turn worked. */
+  /** How long the last iteration took, without its wait. */
   #lastIterationMs = 0;
-  /** How long the election's timeout has taken in this turn. */
+  /** How long the election has taken to run its timers in this iteration. */
   #timeoutMs = 0;
   #droppedDatagrams = 0;
   #stopBy: Instant | undefined;
@@ -114,7 +132,7 @@ export class PacketLoop {
   }
 
   /**
-   * Runs turns until the thread must stop.
+   * Runs the loop until the thread must stop.
    *
    * @throws SysError for errors that a retry can't fix, and any error for a bug
    */
@@ -123,17 +141,26 @@ export class PacketLoop {
     while (isRunning) isRunning = this.runIteration();
   }
 
-  /** One turn: waits, works, and returns whether there is another turn. */
+  /**
+   * Waits for the sockets or the next timer, and handles what is ready. Returns false once the
+   * thread has stopped.
+   */
   runIteration(): boolean {
     return this.work(this.#system.poller.wait(this.beginWait()));
   }
 
-  /** False after a pause, until the election has learned who leads now. */
+  /**
+   * Whether this node may answer ARP and NDP. False after a pause of the process, until the
+   * election has learned who leads now.
+   */
   get mayAnswer(): boolean {
     return this.#backlog.mayAnswer;
   }
 
-  /** The first half of a turn. Returns the longest wait, in whole milliseconds. */
+  /**
+   * The first half of an iteration: returns the longest time to wait, in whole milliseconds. The
+   * halves are separate so that a simulation can let virtual time pass in between.
+   */
   beginWait(): number {
     const now = this.#system.clock.now();
     const waitMs = this.#waitMs(now);
@@ -142,7 +169,10 @@ export class PacketLoop {
     return waitMs;
   }
 
-  /** The second half of a turn, with the descriptors that are ready after the wait. */
+  /**
+   * The second half of an iteration: reads the descriptors that are `ready` after the wait, and
+   * runs the timers that are due. Returns false once the thread has stopped.
+   */
   work(ready: readonly number[]): boolean {
     const { clock, bfd, electionIo } = this.#system;
     this.#system.beat();
@@ -158,7 +188,7 @@ export class PacketLoop {
     this.#readMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
-      // There is nothing to do now, and no part of the table waits.
+      // No socket was ready, so freeing memory now is least likely to delay a packet.
       this.#trimAt = undefined;
       this.#system.trimHeap();
     }
@@ -170,10 +200,11 @@ export class PacketLoop {
     return !this.#stopped;
   }
 
+  /** Tells the election's clock how busy this iteration was, and warns about an overload. */
   #endIteration(begin: Instant, now: Instant): void {
     const wasReported = this.#electionClock.lostMs >= REPORT_OVERLOAD_MS;
     this.#lastIterationMs = now - begin;
-    // A thread that wakes up late has waited for the CPU, and not for work.
+    // The time after the planned wake-up isn't idle time: the thread was waiting for the CPU.
     const idleMs = Math.min(begin, this.#wakeAt) - this.#waitsSince;
     const { isKernelSilent } = this.#elector;
     this.#electionClock.endIteration({ idleMs, busyMs: this.#timeoutMs, isKernelSilent }, now);
@@ -212,11 +243,16 @@ export class PacketLoop {
     return this.#electionClock.msUntil(deadline, this.#system.clock.now());
   }
 
+  /**
+   * Passes waiting datagrams to the election, and then runs its timers, unless more datagrams may
+   * be waiting. So the election doesn't act on outdated claims.
+   */
   #readOrTimeOut(): void {
     const datagrams = this.#system.electionIo.drain();
     const droppedBefore = this.#droppedDatagrams;
     this.#runElection(datagrams);
-    // Datagrams without the key must not delay a failover, and nothing may delay a shutdown.
+    // Datagrams that the election drops, such as those without the right encryption key, must not
+    // delay a failover. Nothing may delay a shutdown.
     const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
     const mayWait = hasMessages && this.#stopBy === undefined;
     const begin = this.#system.clock.now();
@@ -225,7 +261,7 @@ export class PacketLoop {
     this.#timeoutMs = this.#system.clock.now() - begin;
   }
 
-  /** Reads messages for at most TABLE_BUDGET_MS. */
+  /** Applies the main thread's messages, for at most `TABLE_BUDGET_MS`. */
   #readMessages(ready: readonly number[]): void {
     const { wake, clock } = this.#system;
     if (ready.includes(wake.fd)) {
@@ -362,7 +398,7 @@ export class PacketLoop {
         this.#counters.dropped(output.reason);
         return [];
       case "stopped":
-        // The sockets stay open for the rest of this turn.
+        // The sockets stay open for the rest of this iteration.
         this.#stopped = true;
         return [];
       case "probeKernel":

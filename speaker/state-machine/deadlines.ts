@@ -15,6 +15,7 @@ interface Entry<Key> {
 /** The queue is rebuilt when its entries exceed twice the live ones by more than this number. */
 const STALE_SLACK = 64;
 
+/** A set of timers, each with a name and a due time, which can quickly find the earliest one. */
 export class Deadlines<Key extends string = string> {
   readonly #live = new Map<Key, Entry<Key>>();
   #queue = new TinyQueue<Entry<Key>>([], compare);
@@ -38,6 +39,7 @@ export class Deadlines<Key extends string = string> {
     if (before === undefined || at < before.at) this.set(key, at);
   }
 
+  /** Cancels the deadline with this name, if there is one. */
   clear(key: Key): void {
     this.#live.delete(key);
   }
@@ -46,11 +48,12 @@ export class Deadlines<Key extends string = string> {
     return this.#live.get(key)?.at;
   }
 
+  /** The time of the earliest deadline. Undefined if there is none. */
   next(): Instant | undefined {
     return this.#first()?.at;
   }
 
-  /** Removes and returns the earliest deadline that is due, or undefined. */
+  /** Removes the earliest deadline if it's due, and returns its name. Undefined if none is due. */
   popDue(now: Instant): Key | undefined {
     const first = this.#first();
     if (first === undefined || first.at > now) return undefined;

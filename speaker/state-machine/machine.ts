@@ -4,12 +4,13 @@
  * microseconds.
  */
 
-/** Milliseconds of a clock that never goes back. Can have fractions. */
+/** A point in time, in milliseconds of a monotonic clock. It can have fractions. */
 export type Instant = number;
 
-/** Before every instant. As a deadline, it's always due. */
+/** A time before all others, for an event that never happened. As a deadline, it's always due. */
 export const LONG_AGO: Instant = -Infinity;
 
+/** The state machine of a protocol. Its caller does all I/O, and keeps the timer. */
 export interface Machine<Input, Output> {
   /** Processes an input at once. Never throws because of what a peer sent. */
   handle(input: Input, now: Instant): Output[];

@@ -9,12 +9,14 @@ import { DecodeError } from "./decode-error.ts";
 /** Byte order of numbers. */
 export type ByteOrder = "big" | "little";
 
+/** How a `ByteReader` reads numbers, and which rule its errors cite. */
 export interface ByteReaderOptions {
-  /** The rule that a read past the end breaks. It appears in the DecodeError. */
+  /** The specification that a DecodeError cites for a truncated message, such as "RFC 8200 3". */
   readonly clause: string;
   readonly order?: ByteOrder;
 }
 
+/** Reads the fields of a message one after another, and never reads past its end. */
 export class ByteReader {
   // No DataView: creating one costs more than reading the few numbers of a message.
   readonly #bytes: Uint8Array;
@@ -50,17 +52,29 @@ export class ByteReader {
     return new DecodeError(message, { offset: this.offset, clause: clause ?? this.#clause });
   }
 
-  /** @throws DecodeError when less than one byte is left. */
+  /**
+   * Reads an unsigned 8-bit integer.
+   *
+   * @throws DecodeError when no byte is left.
+   */
   u8(): number {
     return this.#at(this.#advance(1));
   }
 
-  /** @throws DecodeError when less than two bytes are left. */
+  /**
+   * Reads an unsigned 16-bit integer.
+   *
+   * @throws DecodeError when fewer than two bytes are left.
+   */
   u16(): number {
     return this.#uint16(this.#advance(2));
   }
 
-  /** @throws DecodeError when less than four bytes are left. */
+  /**
+   * Reads an unsigned 32-bit integer.
+   *
+   * @throws DecodeError when fewer than four bytes are left.
+   */
   u32(): number {
     const start = this.#advance(4);
     const first = this.#uint16(start);

@@ -5,6 +5,7 @@
 
 import type { ByteOrder } from "./byte-reader.ts";
 
+/** Writes the fields of a message one after another. The default is network order (big-endian). */
 export class ByteWriter {
   // No DataView: it would move small arrays off V8's heap, which costs more than writing the
   // message.
@@ -23,32 +24,48 @@ export class ByteWriter {
     return this.#position;
   }
 
-  /** @throws RangeError when the value isn't an unsigned 8-bit integer, or the message is full. */
+  /**
+   * Writes an unsigned 8-bit integer.
+   *
+   * @throws RangeError when the value is out of range, or the message is full.
+   */
   u8(value: number): this {
     this.#bytes[this.#advance(1)] = checkRange(value, 0xff);
     return this;
   }
 
-  /** @throws RangeError when the value isn't an unsigned 16-bit integer, or the message is full. */
+  /**
+   * Writes an unsigned 16-bit integer.
+   *
+   * @throws RangeError when the value is out of range, or the message is full.
+   */
   u16(value: number): this {
     this.#put(this.#advance(2), 2, checkRange(value, 0xffff));
     return this;
   }
 
-  /** @throws RangeError when the value isn't an unsigned 32-bit integer, or the message is full. */
+  /**
+   * Writes an unsigned 32-bit integer.
+   *
+   * @throws RangeError when the value is out of range, or the message is full.
+   */
   u32(value: number): this {
     this.#put(this.#advance(4), 4, checkRange(value, 0xffffffff));
     return this;
   }
 
-  /** @throws RangeError when the message is full. */
+  /**
+   * Appends a copy of these bytes.
+   *
+   * @throws RangeError when the message is full.
+   */
   bytes(value: Uint8Array): this {
     this.#bytes.set(value, this.#advance(value.length));
     return this;
   }
 
   /**
-   * Zeros up to a multiple of `alignment` bytes.
+   * Pads the message with zeros to a multiple of `alignment` bytes.
    *
    * @throws RangeError when the message is full.
    */

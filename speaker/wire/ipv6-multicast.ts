@@ -6,10 +6,10 @@
 import { type IpAddress, ipAddressToBytes, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { type MacAddress, macAddressFromBytes } from "./mac-address.ts";
 
-/** All nodes on the local network. */
+/** The multicast group of all IPv6 hosts on the link. */
 export const ALL_NODES: IpAddress = parseIpAddress("ff02::1");
 
-/** ff02::1:ff00:0. The last 24 bits are those of the address. */
+/** The prefix of solicited-node groups. A group ends with the last 24 bits of its address. */
 const SOLICITED_NODE_PREFIX = parseIpAddress("ff02::1:ff00:0").value;
 const SOLICITED_NODE_BITS = 0xffffffn;
 

@@ -17,7 +17,7 @@ import { DecodeError } from "./decode-error.ts";
 import { internetChecksum } from "./internet-checksum.ts";
 import { type MacAddress, macAddressToBytes } from "./mac-address.ts";
 
-/** One attempt to connect. */
+/** The addresses, ports, and initial sequence number of one attempt to open a TCP connection. */
 export interface TcpAttempt {
   readonly source: IpAddress;
   readonly target: IpAddress;
@@ -28,14 +28,17 @@ export interface TcpAttempt {
   readonly hops?: number | undefined;
 }
 
-/** `from` is the sender of an ICMP "destination unreachable", as canonical text. */
+/**
+ * The answer to the SYN from `sourcePort`: a SYN-ACK ("connected"), an RST ("refused"), or an ICMP
+ * "destination unreachable", whose sender is `from` (canonical text).
+ */
 export type TcpAnswer = { readonly sourcePort: number } & (
   | { readonly kind: "connected" }
   | { readonly kind: "refused" }
   | { readonly kind: "unreachable"; readonly from: string }
 );
 
-/** The MAC addresses of a frame. */
+/** The source and the destination MAC address of a frame. */
 export interface EthernetAddresses {
   readonly from: MacAddress;
   readonly to: MacAddress;
@@ -47,7 +50,9 @@ interface OutgoingPacket extends Pick<TcpAttempt, "source" | "target" | "hops"> 
   readonly payload: Uint8Array;
 }
 
+/** The flag of the TCP header that opens a connection. */
 export const SYN = 0x02;
+/** The flag of the TCP header that refuses or aborts a connection. */
 export const RST = 0x04;
 const ACK = 0x10;
 const PROTOCOL = { tcp: 6 } as const;
@@ -57,18 +62,24 @@ const ETHER_TYPE = { IPv4: 0x0800, IPv6: 0x86dd } as const;
 const ETHERNET_HEADER_LENGTH = 14;
 const IPV4_HEADER_LENGTH = 20;
 const TCP_HEADER_LENGTH = 20;
-/** Enough for IPv6. */
+/** The longest frame that is encoded here: the headers of Ethernet, IPv6, and TCP. */
 const MAX_FRAME_BYTES = 74;
 const HOPS = 64;
 /** Source ports above the range that most kernels use for their own connections. */
 const PORTS = { first: 61_000, count: 4_000 } as const;
 
-/** A port for raw frames. The next few hundred ports are suitable too. */
+/**
+ * Picks a source port for a SYN that is sent as a raw frame. The next few hundred ports are also
+ * outside the range that most kernels use.
+ */
 export function randomSourcePort(random: Random): number {
   return PORTS.first + Math.floor(random.next() * PORTS.count);
 }
 
-/** A packet without data. `flags`: SYN to connect, RST to end a connection. */
+/**
+ * Encodes an Ethernet frame with a TCP segment without data. `flags` is SYN to connect, or RST to
+ * end a connection.
+ */
 export function encodeTcpFrame(
   { source, target, sourcePort, port, sequence, hops }: TcpAttempt,
   flags: number,
@@ -89,7 +100,7 @@ export function encodeTcpFrame(
   return encodeIpFrame({ source, target, hops, protocol: PROTOCOL.tcp, payload: tcp }, link);
 }
 
-/** A frame with an IP packet. Shape: the payload has at most 20 bytes. */
+/** Encodes an Ethernet frame with an IP packet. Shape: the payload has at most 20 bytes. */
 export function encodeIpFrame(packet: OutgoingPacket, link: EthernetAddresses): Uint8Array {
   const { family } = packet.target;
   return new ByteWriter(MAX_FRAME_BYTES)
@@ -139,13 +150,16 @@ function ipv6Header({
     .finish();
 }
 
+/** Writes a 16-bit checksum into `bytes` at the offset `at`, in network order. */
 export function setChecksum(bytes: Uint8Array, at: number, checksum: number): void {
   bytes.set([checksum >> 8, checksum & 0xff], at);
 }
 
 /**
- * Decodes a frame that answers one of the attempts, which all have the same target. Undefined for
- * all other frames, which can contain anything.
+ * Decodes a frame that answers one of the attempts. Undefined for any other frame, including a
+ * malformed one.
+ *
+ * @param attempts the SYNs that were sent, by source port. All have the same target.
  */
 export function decodeTcpAnswer(
   frame: Uint8Array,
@@ -175,7 +189,11 @@ interface IpPacket {
   readonly rest: ByteReader;
 }
 
-/** @throws DecodeError if the frame doesn't begin with an IP header */
+/**
+ * Decodes the IP header of an Ethernet frame. `rest` in the result reads the payload.
+ *
+ * @throws DecodeError if no IP header follows the Ethernet header
+ */
 export function decodeIpFrame(frame: Uint8Array): IpPacket {
   const packet = frame.subarray(ETHERNET_HEADER_LENGTH);
   return readIpHeader(new ByteReader(packet, { clause: "RFC 9293 3.1" }));

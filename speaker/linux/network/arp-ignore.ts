@@ -2,7 +2,10 @@
 
 import { readTextFileIfPresent } from "../../../lib/runtime/files.ts";
 
-/** Whether the kernel answers ARP for the addresses of all interfaces, which is its default. */
+/**
+ * Whether the kernel answers ARP requests for all of its addresses, even for those on another
+ * interface than the one that received the request. That's its default.
+ */
 export function kernelAnswersForAllInterfaces(): boolean {
   return readTextFileIfPresent("/proc/sys/net/ipv4/conf/all/arp_ignore")?.trim() === "0";
 }

@@ -2,6 +2,7 @@
 
 import type { InterfaceMonitor, Link } from "./interfaces.ts";
 
+/** An `InterfaceMonitor` whose interfaces a test sets, without netlink. */
 export class FakeInterfaceMonitor implements InterfaceMonitor {
   readonly fd = -900;
   #known: readonly Link[];
@@ -12,7 +13,7 @@ export class FakeInterfaceMonitor implements InterfaceMonitor {
     this.#next = links;
   }
 
-  /** Sets the interfaces. The next `update` returns them. */
+  /** Sets the interfaces. `links` returns them after the next `update` or `refresh`. */
   set(links: readonly Link[]): void {
     this.#next = links;
   }

@@ -29,6 +29,7 @@ import {
 
 export type { Link } from "./netlink-message.ts";
 
+/** A list of the host's network interfaces that netlink events keep up to date. */
 export interface InterfaceMonitor {
   /** The file descriptor to wait for. It's readable when something changed. */
   readonly fd: number;
@@ -44,7 +45,8 @@ export interface InterfaceMonitor {
    */
   update(): boolean;
   /**
-   * Reads everything again.
+   * Discards the list, and reads all interfaces and addresses from the kernel again. Blocks
+   * meanwhile.
    *
    * @throws SysError ETIMEDOUT after 5 s
    */
@@ -56,11 +58,14 @@ export interface InterfaceMonitor {
 const RECEIVE_BUFFER_BYTES = 64 * 1024;
 /** Size of the kernel's queue of events. */
 const SOCKET_BUFFER_BYTES = 1024 * 1024;
-/** Maximum number of messages per `update`. */
+/** The maximum number of netlink datagrams that one `update` reads. */
 const MAX_DATAGRAMS_PER_UPDATE = 64;
-/** Maximum wait for a part of a dump. The kernel normally sends each part at once. */
+/**
+ * The longest wait for the next part of a dump, which is netlink's full list of interfaces or
+ * addresses. The kernel normally sends each part at once.
+ */
 const DUMP_TIMEOUT_MS = 5_000;
-/** Maximum number of dumps in a row, if changes interrupt them. */
+/** How often one `refresh` requests the full lists, if changes keep interrupting them. */
 const MAX_DUMPS = 3;
 
 /**
@@ -87,7 +92,7 @@ class NetlinkInterfaceMonitor implements InterfaceMonitor {
   readonly #waiting: PollSet;
   readonly #buffer = new Uint8Array(RECEIVE_BUFFER_BYTES);
   readonly #links = new Map<number, Link>();
-  /** By interface, and then by address with its prefix. */
+  /** The addresses of each interface, by its index, and then by "address/prefix length". */
   readonly #addresses = new Map<number, Map<string, LinkAddress>>();
   /** Whether events were lost, so that everything must be read again. */
   #isStale = false;

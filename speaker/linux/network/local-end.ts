@@ -1,4 +1,4 @@
-/** Finds the next hops for BGP routes: this node's addresses that a router can reach. Pure. */
+/** Finds the next hops for BGP routes: this node's addresses that a router can reach. No I/O. */
 
 import type { NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import {
@@ -23,13 +23,19 @@ export interface LocalEnd {
 export interface NextHopHints {
   /** The Node's InternalIPs, in canonical text. */
   readonly nodeAddresses?: readonly string[];
-  /** Temporary and deprecated addresses, in canonical text. */
+  /**
+   * This node's temporary and deprecated IPv6 addresses, in canonical text. They can disappear
+   * soon.
+   */
   readonly unstable?: ReadonlySet<string>;
-  /** The last result. If several addresses are equally good, the next hop doesn't change. */
+  /**
+   * The previous result of `findLocalEnd`. If several addresses are equally good, its next hop is
+   * kept.
+   */
   readonly before?: LocalEnd | undefined;
 }
 
-/** Addresses that only mean this node itself. */
+/** Matches loopback addresses, which are useless as next hops. */
 const LOOPBACK = /^(127\.|::1$)/;
 /** Link-local addresses are reachable only from the same link, so they are the last choice. */
 const LINK_LOCAL = /^fe80:/;
@@ -49,7 +55,7 @@ export function findLocalEnd(
   hints: NextHopHints = {},
 ): LocalEnd | undefined {
   const [peer = "", interfaceName] = router.split("%");
-  const { family, addresses } = singleAddressLocalEnd(own);
+  const { family, addresses } = minimalLocalEnd(own);
   // Several interfaces can have the same link-local address.
   const all = Object.entries(interfaces)
     .filter(([name]) => (interfaceName ?? name) === name)
@@ -73,7 +79,10 @@ export function findLocalEnd(
   return { family, addresses: found };
 }
 
-/** The sort keys of an address, the most important first. The lowest rank is the best next hop. */
+/**
+ * The sort keys of an address, the most important first. The address with the lowest keys is the
+ * best next hop.
+ */
 function sortKeysOf(
   { address: text, cidr, internal }: NetworkInterfaceInfo,
   { nodeAddresses = [], unstable, before }: NextHopHints,
@@ -99,12 +108,12 @@ function compareSortKeys(a: readonly bigint[], b: readonly bigint[]): number {
 }
 
 /** A local end whose only next hop is the connection's own address. */
-export function singleAddressLocalEnd(own: string): LocalEnd {
+export function minimalLocalEnd(own: string): LocalEnd {
   const address = parseIpAddress(withoutZone(own));
   return { family: address.family, addresses: { [address.family]: address } };
 }
 
-/** "fe80::1" for "fe80::1%eth0". */
+/** Removes the interface from a link-local address: returns "fe80::1" for "fe80::1%eth0". */
 function withoutZone(address: string): string {
   return address.split("%", 1).join();
 }

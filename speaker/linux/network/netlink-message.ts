@@ -36,7 +36,7 @@ const RTM_DELADDR = 21;
 const RTM_GETADDR = 22;
 const RTM_NEWROUTE = 24;
 const RTM_GETROUTE = 26;
-/** Flag of a request. */
+/** The flag that marks a message as a request to the kernel. */
 const NLM_F_REQUEST = 0x001;
 /** Flags of a request for everything (NLM_F_ROOT and NLM_F_MATCH). */
 const NLM_F_DUMP = 0x300;
@@ -47,7 +47,7 @@ const IFLA_IFNAME = 3;
 const IFLA_MASTER = 10;
 const IFLA_WIRELESS = 11;
 const IFLA_LINKINFO = 18;
-/** Inside IFLA_LINKINFO. */
+/** The attribute inside IFLA_LINKINFO with the kind of a virtual interface, such as "bridge". */
 const IFLA_INFO_KIND = 1;
 const IFA_ADDRESS = 1;
 const IFA_LOCAL = 2;
@@ -74,9 +74,9 @@ export const IPV6_ADDRESS_GROUP = 0x100;
 export interface Link {
   readonly index: number;
   readonly name: string;
-  /** Administratively up. */
+  /** Whether the interface is administratively up (IFF_UP). */
   readonly up: boolean;
-  /** The link is up (IFF_LOWER_UP). */
+  /** Whether the interface has a carrier (IFF_LOWER_UP). */
   readonly carrier: boolean;
   readonly broadcast: boolean;
   readonly noArp: boolean;
@@ -84,7 +84,7 @@ export interface Link {
   readonly driver?: string;
   /** Index of the bridge, bond, or VRF that the interface belongs to. */
   readonly master?: number;
-  /** Absent if the link layer has no 6-byte address. */
+  /** The MAC address. Absent if the link layer has no 6-byte address. */
   readonly mac?: MacAddress;
   /**
    * The interface's addresses, in the order in which the kernel has reported them. They arrive in
@@ -99,17 +99,19 @@ export interface LinkAddress {
   readonly prefixLength: number;
 }
 
+/** An IP address, and the index of the interface that has it. */
 export interface InterfaceAddress extends LinkAddress {
   readonly interfaceIndex: number;
 }
 
+/** A decoded message from the kernel: an event, or a part of the answer to a request. */
 export type NetlinkMessage =
   | { readonly kind: "link"; readonly link: Link }
   | { readonly kind: "linkRemoved"; readonly index: number }
   | { readonly kind: "address" | "addressRemoved"; readonly address: InterfaceAddress }
-  /** The answer to `encodeRouteRequest`. */
+  /** The answer to a route lookup: the interface through which the route leaves. */
   | { readonly kind: "route"; readonly interfaceIndex: number | undefined }
-  /** The end of a dump. */
+  /** The end of a dump, which is the full list of interfaces or addresses. */
   | { readonly kind: "done" }
   /** The acknowledgment of a request. errno is 0 if the request succeeded. */
   | { readonly kind: "error"; readonly errno: number }

@@ -6,7 +6,7 @@ import { close, hostByteOrder, openNetlinkDescriptor, receive, sendToKernel } fr
 import { SysError } from "../sys-error.ts";
 import { decodeNetlinkMessages, encodeRouteRequest } from "./netlink-message.ts";
 
-/** A route has a few hundred bytes. */
+/** The buffer for the kernel's answer, which has a few hundred bytes. */
 const buffer = new Uint8Array(4096);
 
 /** The index of the interface that leads to the address. Undefined without a route or an answer. */
@@ -14,7 +14,7 @@ export function interfaceTo(address: IpAddress): number | undefined {
   try {
     return lookUp(address);
   } catch (error) {
-    // Give up on this lookup. No retry is needed here, because the client repeats its request.
+    // Give up on this lookup. It's for a client's ARP or NDP request, which the client repeats.
     if (error instanceof SysError || error instanceof DecodeError) return undefined;
     throw error;
   }

@@ -10,8 +10,8 @@ import { hostByteOrder } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 
 /**
- * `address` is canonical text, and usually link-local for IPv6. `interfaceName` is the interface
- * that leads to the gateway.
+ * The next hop of a default route. `address` is canonical text, and usually link-local for IPv6.
+ * `interfaceName` is the interface that leads to the gateway.
  */
 export interface DefaultGateway {
   readonly address: string;
@@ -20,15 +20,18 @@ export interface DefaultGateway {
 }
 
 /**
- * Number of bytes to read. The IPv4 table begins with the default routes, so reading about 30 lines
- * is enough. The IPv6 table ends with the default routes. If a node has more IPv6 routes than fit
- * (about 10,000), its gateway isn't found.
+ * The number of bytes to read from each routing table. The IPv4 table begins with the default
+ * routes, so reading about 30 lines is enough. The IPv6 table ends with the default routes. If a
+ * node has more IPv6 routes than fit (about 10,000), its gateway isn't found.
  */
 const MAX_TABLE_BYTES: Readonly<Record<IpFamily, number>> = {
   IPv4: 4 * 1024,
   IPv6: 2 * 1024 * 1024,
 };
-/** The paths use `thread-self`, because a thread can be in its own network namespace. */
+/**
+ * The files with the routing tables. The paths use `thread-self`, because a thread can be in its
+ * own network namespace.
+ */
 const TABLES: Readonly<Record<IpFamily, string>> = {
   IPv4: "/proc/thread-self/net/route",
   IPv6: "/proc/thread-self/net/ipv6_route",

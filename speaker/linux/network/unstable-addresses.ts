@@ -3,7 +3,10 @@ import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, and IFA_F_DEPRECATED of <linux/if_addr.h>. */
 const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20;
-/** The address, the interface's index, the prefix length, the scope, and the flags, in hex. */
+/**
+ * Matches a row of /proc/net/if_inet6: the address, the interface's index, the prefix length, the
+ * scope, and the flags, all in hex. Captures the address and the flags.
+ */
 const ROW = /^([\da-f]{32})(?: +[\da-f]+){3} +([\da-f]+) /gm;
 
 /** This host's IPv6 addresses that are temporary, deprecated, or duplicates, in canonical text. */
@@ -16,7 +19,7 @@ export function unstableAddresses(): ReadonlySet<string> {
   }
 }
 
-/** @param table the content of /proc/net/if_inet6 */
+/** Finds the temporary, deprecated, and duplicate addresses in the text of /proc/net/if_inet6. */
 export function parseUnstableAddresses(table: string): ReadonlySet<string> {
   return new Set(
     [...table.matchAll(ROW)]

@@ -27,10 +27,13 @@ import {
 import { familyNumber } from "../sockets/socket-address.ts";
 import { SysError } from "../sys-error.ts";
 
-/** A connection that a client could make. Both addresses have the same family. */
+/**
+ * A connection that a client could make to a Service's `address` and `port`. Both addresses have
+ * the same family.
+ */
 export interface ClientConnection {
   readonly protocol: "TCP" | "UDP";
-  /** The client. */
+  /** The client's IP address. */
   readonly from: string;
   readonly address: string;
   readonly port: number;
@@ -108,7 +111,7 @@ function probe(fd: number, connection: ClientConnection): boolean {
   // IPv6 has no route through `lo` to other addresses. So the packet goes to this node, with
   // another address in its header.
   const to = isIpv6 ? "::1" : address;
-  // Conntrack remembers the verdict for a connection, so each probe uses another port.
+  // Conntrack remembers the NAT decision for a connection, so each probe uses another port.
   const clientPort = 20_000 + Math.floor(systemRandom.next() * 40_000);
   const failure = trySend(fd, encode(connection, clientPort, SYN), to);
   const result =
@@ -120,7 +123,7 @@ function probe(fd: number, connection: ClientConnection): boolean {
   return result;
 }
 
-/** Returns the name of the error, if there is one. */
+/** Sends the packet. Returns the name of the errno if that fails, and otherwise undefined. */
 function trySend(fd: number, packet: Uint8Array, address: string): string | undefined {
   try {
     sendToIp(fd, packet, { address, port: 0 });

@@ -32,11 +32,12 @@ import {
 import { SysError } from "../sys-error.ts";
 import { decodeSocketAddress, type IpEndpoint, SOCKADDR_IN6_LENGTH } from "./socket-address.ts";
 
+/** A UDP socket that receives the BFD packets of all peers on one port. */
 export interface BfdReceiver {
   /** The file descriptor to wait for. */
   readonly fd: number;
   /**
-   * The next packet, cut to MAX_PACKET_BYTES. Undefined if there is none.
+   * Reads the next packet, truncated to `MAX_PACKET_BYTES`. Undefined if none is waiting.
    *
    * @throws SysError
    */
@@ -44,6 +45,7 @@ export interface BfdReceiver {
   close(): void;
 }
 
+/** An undecoded BFD packet, with its sender and its TTL. */
 export interface ReceivedBfdPacket {
   /**
    * The address of the sender, canonical text. A link-local one has its interface, as in
@@ -55,6 +57,7 @@ export interface ReceivedBfdPacket {
   readonly bytes: Uint8Array;
 }
 
+/** The UDP socket from which one BFD session sends to its peer. */
 export interface BfdSender {
   /**
    * Sends without waiting.
@@ -65,9 +68,15 @@ export interface BfdSender {
   close(): void;
 }
 
-/** A link-local address needs its interface, as in "fe80::1%eth0". */
+/**
+ * The peer to which a session sends, and the source to use. A link-local `address` needs its
+ * interface, as in "fe80::1%eth0".
+ */
 export interface BfdTarget extends IpEndpoint {
-  /** Must be an address of this node. If undefined, the kernel chooses one. */
+  /**
+   * The source of the packets, which must be an address of this node. If undefined, the kernel
+   * chooses one.
+   */
   readonly sourceAddress: string | undefined;
   /** The packets use this interface or VRF only. */
   readonly device: string | undefined;
@@ -86,7 +95,7 @@ const RECEIVE_TTL = {
 const FIRST_SOURCE_PORT = 49_152;
 const LAST_SOURCE_PORT = 65_535;
 
-/** A packet with authentication has at most 52 bytes. */
+/** The bytes that are kept of a received packet. Even one with authentication has at most 52. */
 const MAX_PACKET_BYTES = 64;
 /**
  * Offsets in the memory for recvmsg(2). It starts with `struct msghdr` as on 64-bit machines,
@@ -109,7 +118,7 @@ const SCOPE_AT = 24;
 /** IFNAMSIZ. */
 const INTERFACE_NAME_LENGTH = 16;
 
-/** Reused by all calls of a thread. */
+/** The memory for recvmsg(2). Each thread allocates it at its first call, and reuses it. */
 let message: { readonly address: bigint; readonly memory: ArrayBuffer } | undefined;
 
 /**

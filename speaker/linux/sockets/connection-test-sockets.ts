@@ -1,4 +1,7 @@
-/** The packet sockets of a connection test. */
+/**
+ * The packet sockets of a connection test, in which a speaker sends TCP SYNs to a VIP as raw
+ * frames, to find out whether its Service is reachable.
+ */
 import { close } from "node:fs";
 import type { IpAddress } from "../../../lib/net/ip-address.ts";
 import {

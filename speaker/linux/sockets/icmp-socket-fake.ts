@@ -9,6 +9,7 @@ const MAX_WAITING_REPLIES = 1024;
 /** Fake descriptors are negative, so they are harmless if one reaches the kernel by mistake. */
 let nextDescriptor = -40_000;
 
+/** An in-memory network in which a test decides which hosts answer ping. */
 export class FakeIcmpNetwork {
   readonly #answering = new Set<string>();
   readonly #waiting = new Map<number, string[]>();
@@ -25,7 +26,7 @@ export class FakeIcmpNetwork {
     this.#sendError = code;
   }
 
-  /** For a fake poller. */
+  /** Whether a reply waits on the socket with this descriptor. Pass it to a fake poller. */
   isReadable(fd: number): boolean {
     return (this.#waiting.get(fd)?.length ?? 0) > 0;
   }

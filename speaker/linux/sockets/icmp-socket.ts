@@ -9,6 +9,7 @@ import { attachFilter, type BpfInstruction, close } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import { JUMP_IF_EQUAL, RETURN } from "./bpf.ts";
 
+/** A socket that pings hosts, and receives only the replies to its own requests. */
 export interface IcmpSocket {
   /** The file descriptor to wait for. */
   readonly fd: number;
@@ -28,6 +29,7 @@ export interface IcmpSocket {
   close(): void;
 }
 
+/** The source address and the identifier of a socket's echo requests. */
 export interface IcmpSocketOptions {
   /** The source address of the requests, and its family. */
   readonly address: string;
@@ -35,7 +37,7 @@ export interface IcmpSocketOptions {
   readonly identifier: number;
 }
 
-/** Types of the messages. RFC 792 page 14; RFC 4443 §4.1 and §4.2. */
+/** The ICMP types of echo requests and replies. RFC 792 page 14; RFC 4443 §4.1 and §4.2. */
 const ECHO_TYPES = { IPv4: { request: 8, reply: 0 }, IPv6: { request: 128, reply: 129 } } as const;
 
 // Operations of classic BPF that only this filter uses. `bpf.ts` has the others.

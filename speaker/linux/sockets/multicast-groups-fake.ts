@@ -4,11 +4,12 @@ import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 import { SysError } from "../sys-error.ts";
 import type { GroupMembership, MulticastGroups } from "./multicast-groups.ts";
 
+/** Multicast group memberships that exist only in memory. */
 export class FakeMulticastGroups implements MulticastGroups {
   readonly #members = new Set<string>();
   readonly #interfaces: Set<number>;
   #open = true;
-  /** Number of memberships that began, including ended ones. */
+  /** The number of successful calls of `join`, including those for groups that were left since. */
   joins = 0;
 
   /** @param interfaces indexes of the interfaces with IPv6 */
@@ -28,7 +29,7 @@ export class FakeMulticastGroups implements MulticastGroups {
     }
   }
 
-  /** "interface group" of each membership, sorted. */
+  /** The memberships, sorted, each as an interface index and a group: "2 ff02::1:ff00:80". */
   members(): string[] {
     return [...this.#members].toSorted();
   }

@@ -3,7 +3,7 @@
  * for the group, and MLD reports tell switches to forward them. The fake for tests is
  * `multicast-groups-fake.ts`. `multicast-groups.test.ts` runs the same tests on both.
  *
- * Every call needs the kernel's lock on its interfaces, which other programs can hold for a long
+ * Every call needs the kernel's lock on its interfaces, which other programs can keep for a long
  * time. Don't make these calls from a thread that must not wait.
  */
 
@@ -12,12 +12,13 @@ import { changeIpv6Group, openIpDescriptor } from "../libc-inet.ts";
 import { close } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 
-/** A group on an interface. */
+/** An IPv6 multicast group, and the interface on which to join it. */
 export interface GroupMembership {
   readonly interfaceIndex: number;
   readonly group: IpAddress;
 }
 
+/** The IPv6 multicast groups that this process has joined. */
 export interface MulticastGroups {
   /**
    * Joins the group. Has no effect if the group was joined already.
@@ -32,8 +33,8 @@ export interface MulticastGroups {
 }
 
 /**
- * The kernel limits the memberships of one socket (net.core.optmem_max, 20 KiB on older kernels).
- * We open another socket when one is full.
+ * The most groups that one socket joins. Further groups get another socket, because the kernel
+ * limits the memory for a socket's memberships (net.core.optmem_max, 20 KiB on older kernels).
  */
 export const MAX_GROUPS_PER_SOCKET = 256;
 
@@ -42,7 +43,7 @@ interface GroupSocket {
   count: number;
 }
 
-/** Opens the first socket when the first group is joined. */
+/** Creates an empty set of memberships. No socket is opened until the first group is joined. */
 export function openMulticastGroups(): MulticastGroups {
   return new SocketGroups();
 }

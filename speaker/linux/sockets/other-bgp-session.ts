@@ -29,8 +29,8 @@ const BGP_PORT = 179;
 /** An IPv6 socket can have an IPv4 connection, so both tables count for IPv4. See proc_net(5). */
 const SOCKET_TABLES = ["/proc/net/tcp", "/proc/net/tcp6"];
 /**
- * After this time, the rest of the tables is skipped, because a session has only 10 s to come
- * up.
+ * The longest time for reading the socket tables. The rest is then skipped, because a BGP session
+ * has only 10 s to come up.
  */
 const MAX_READ_MS = 5_000;
 /** A row in the state ESTABLISHED (01) or SYN_SENT (02), with both ends and the inode. */
@@ -39,13 +39,13 @@ const IPV4_MAPPED_BYTES = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
 interface Check {
   readonly ends: SessionEnds;
-  /** The sockets that match. */
+  /** The inodes of the sockets that have a BGP session between `ends`. */
   readonly inodes: number[];
 }
 
 /**
- * The checks that begin in this turn of the event loop. They share one read of the socket tables,
- * because reading is slow.
+ * The checks that begin in this iteration of the event loop. They share one read of the socket
+ * tables, because reading is slow.
  */
 let batch: { readonly checks: Check[]; readonly done: Promise<void> } | undefined;
 
@@ -98,7 +98,10 @@ async function* liveSockets(table: string, signal: AbortSignal): AsyncGenerator<
   }
 }
 
-/** The address is in words of 32 bits, in the host's byte order: "0100007F:00B3". */
+/**
+ * Parses an address and port of /proc/net/tcp, such as "0100007F:00B3" for 127.0.0.1:179. The
+ * address is in words of 32 bits, in the host's byte order.
+ */
 function parseEndpoint(text: string): IpEndpoint {
   const [words = "", port = ""] = text.split(":");
   const writer = new ByteWriter(16, hostByteOrder);

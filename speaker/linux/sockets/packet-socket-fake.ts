@@ -1,7 +1,4 @@
-/**
- * The fake of `packet-socket.ts`: a network of fake sockets. All others receive what one sends,
- * filtered only by EtherType.
- */
+/** The fake of `packet-socket.ts`, for tests. */
 
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import { SysError } from "../sys-error.ts";
@@ -15,16 +12,20 @@ let nextDescriptor = -1000;
 
 /** A fake socket, with additions for tests. */
 export interface FakePacketSocket extends PacketSocket {
-  /** Frames that haven't been read. */
+  /** The number of received frames that haven't been read. */
   readonly waiting: number;
 }
 
+/**
+ * An in-memory Ethernet segment. Each frame goes to all other sockets for its EtherType, whatever
+ * its destination.
+ */
 export class FakePacketNetwork {
   readonly #sockets = new Map<FakePacketSocket, Uint8Array[]>();
   readonly #families = new WeakMap<FakePacketSocket, IpFamily>();
   readonly #down = new Set<FakePacketSocket>();
 
-  /** A socket on this network that receives ARP or IPv6. */
+  /** Opens a socket on this network. It receives ARP for "IPv4", and IPv6 frames for "IPv6". */
   open(family: IpFamily = "IPv4"): FakePacketSocket {
     const sockets = this.#sockets;
     const down = this.#down;

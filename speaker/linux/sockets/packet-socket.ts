@@ -16,13 +16,13 @@ import {
 import { SysError } from "../sys-error.ts";
 import { JUMP_IF_EQUAL, LOAD_BYTE, LOAD_HALF, LOAD_WORD, RETURN } from "./bpf.ts";
 
-/** Whole Ethernet frames, with the header and without the checksum. */
+/** A socket for whole Ethernet frames, with the header and without the checksum. */
 export interface PacketSocket {
   /** The file descriptor to wait for. */
   readonly fd: number;
   /**
-   * Copies the next frame into `buffer`, cut to its length, and returns the length. Undefined if
-   * there is none.
+   * Copies the next frame into `buffer`, truncated if it's too long, and returns the number of
+   * bytes. Undefined if none is waiting.
    *
    * @throws SysError (ENETDOWN after the link went down)
    */
@@ -44,11 +44,14 @@ const ETHER_TYPE_ARP = 0x0806;
 const ETHER_TYPE_IPV4 = 0x0800;
 const ETHER_TYPE_IPV6 = 0x86dd;
 
-/** Offset of the packet type, which says whether the frame is for this host. */
+/**
+ * The special offset at which a BPF program loads the packet type, which says whether the frame is
+ * for this host.
+ */
 const PACKET_TYPE = 0xfffff000 + 4;
 const PACKET_HOST = 0;
 const PACKET_OTHERHOST = 3;
-/** Offset of the index of the interface that the kernel has assigned the frame to. */
+/** The special offset at which a BPF program loads the index of the frame's interface. */
 const INTERFACE_INDEX = 0xfffff000 + 8;
 const WHOLE_FRAME = 0xffff;
 
@@ -72,7 +75,10 @@ const arpFilter: readonly BpfInstruction[] = [
   { code: RETURN, jt: 0, jf: 0, k: 0 },
 ];
 
-/** Hop limit, next header, and ICMP type of an IPv6 packet without extension headers. */
+/**
+ * The offsets of the next header, the hop limit, and the ICMP type in a frame with an IPv6 packet
+ * without extension headers.
+ */
 const NEXT_HEADER_OFFSET = 20;
 const HOP_LIMIT_OFFSET = 21;
 const ICMP_TYPE_OFFSET = 54;
@@ -224,7 +230,8 @@ export interface HostCheckPorts {
 }
 
 /**
- * Opens a packet socket for the answers to host checks: TCP between these ports, and ICMP with the
+ * Opens a packet socket for the answers to host checks, which are a ping and a TCP SYN to a host
+ * that has answered ARP. It receives TCP between these ports, and ICMP with the local port as its
  * identifier. Needs CAP_NET_RAW.
  *
  * @throws SysError as `openArpSocket`

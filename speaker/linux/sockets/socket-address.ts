@@ -19,13 +19,16 @@ export interface IpEndpoint {
   readonly port: number;
 }
 
+/** Linux's address family for IPv4. */
 export const AF_INET = 2;
+/** Linux's address family for IPv6. */
 export const AF_INET6 = 10;
-/** Bytes of `struct sockaddr_in` and `struct sockaddr_in6`. The second has room for either. */
+/** Bytes of `struct sockaddr_in`. */
 const SOCKADDR_IN_LENGTH = 16;
+/** Bytes of `struct sockaddr_in6`. A buffer of this size has room for either family. */
 export const SOCKADDR_IN6_LENGTH = 28;
 
-/** The kernel's number of the family of an address. */
+/** The address family of an IP address, as the kernel's constant: `AF_INET` or `AF_INET6`. */
 export function familyNumber(address: string): number {
   return familyOf(address) === "IPv4" ? AF_INET : AF_INET6;
 }

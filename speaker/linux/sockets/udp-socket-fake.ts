@@ -10,7 +10,7 @@ import type { UdpSocket } from "./udp-socket.ts";
 
 /** Number of datagrams that a fake socket keeps. Further ones are lost, as in the kernel. */
 const MAX_WAITING_DATAGRAMS = 8_192;
-/** The ports to choose from for port 0. */
+/** The first port that is given to a socket that binds to port 0. */
 const FIRST_FREE_PORT = 32_768;
 /** Maximum payload over IPv4: 65,535 without the headers. */
 const MAX_PAYLOAD = 65_507;
@@ -29,6 +29,10 @@ interface Bound {
 
 const keyOf = ({ address, port }: IpEndpoint): string => `${address} ${port}`;
 
+/**
+ * An in-memory network that delivers each datagram at once to the socket that is bound to its
+ * destination.
+ */
 export class FakeUdpNetwork {
   readonly #bound = new Map<string, Bound>();
   readonly #byFd = new Map<number, Bound>();
@@ -70,7 +74,7 @@ export class FakeUdpNetwork {
     return socket;
   };
 
-  /** For a fake poller. */
+  /** Whether a datagram waits on the socket with this descriptor. Pass it to a fake poller. */
   isReadable(fd: number): boolean {
     return (this.#byFd.get(fd)?.queue.length ?? 0) > 0;
   }

@@ -9,18 +9,23 @@ import { close, setReceiveBuffer } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import type { IpEndpoint } from "./socket-address.ts";
 
-/** Number of copied bytes, and the sender. */
+/**
+ * The number of bytes of a received datagram that were copied, and the address and port of its
+ * sender.
+ */
 export interface ReceivedDatagram extends IpEndpoint {
   readonly length: number;
 }
 
+/** A bound, non-blocking UDP socket. */
 export interface UdpSocket {
   /** The file descriptor to wait for. */
   readonly fd: number;
-  /** The address and port that it's bound to. */
+  /** The address and port to which the socket is bound. */
   readonly endpoint: IpEndpoint;
   /**
-   * Copies the next datagram into `buffer`, cut to its length. Undefined if there is none.
+   * Copies the next datagram into `buffer`, truncated if it's too long. Undefined if none is
+   * waiting.
    *
    * @throws SysError
    */
@@ -41,7 +46,7 @@ export interface UdpSocket {
  * one second, while the thread or the machine is busy.
  */
 const RECEIVE_BUFFER_BYTES = 1024 * 1024;
-/** A buffer of this size holds any UDP payload. */
+/** The size of a buffer that has room for any UDP payload. */
 export const MAX_DATAGRAM_BYTES = 65_535;
 
 /**
