@@ -2,9 +2,13 @@
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import type { KindLab } from "./kind-lab.ts";
 
+/** The name of the controller's ServiceAccount, and also of its Deployment and its Lease. */
 export const CONTROLLER = "herald-controller";
+/** The name of the speakers' ServiceAccount. */
 export const SPEAKER = "herald-speaker";
+/** The name of the Secret with the key that encrypts the messages between speakers. */
 export const KEY_SECRET = "herald-memberlist";
+/** The name of the Secret with the webhooks' TLS certificate. */
 export const CERT_SECRET = "metallb-webhook-cert";
 
 type AccessRequest = readonly [
@@ -42,7 +46,7 @@ export const ALLOWED_REQUESTS: Readonly<Record<string, readonly AccessRequest[]>
   ],
 };
 
-/** What neither program is allowed to do. */
+/** Requests that RBAC must deny to both the controller and the speakers. */
 export const DENIED_TO_BOTH: readonly AccessRequest[] = [
   ["list", "events"],
   ["watch", "events"],
@@ -88,7 +92,7 @@ export const DENIED_TO_BOTH: readonly AccessRequest[] = [
   ["create", "serviceaccounts", { subresource: "token", namespace: HERALD_NAMESPACE }],
 ];
 
-/** What only the controller is allowed to do. */
+/** Requests that RBAC must deny to the speakers, although the controller may make them. */
 export const DENIED_TO_SPEAKER: readonly AccessRequest[] = [
   ...(ALLOWED_REQUESTS[CONTROLLER]?.filter(
     ([, resource, where]) => resource !== "ipaddresspools" && where?.name !== KEY_SECRET,
@@ -102,7 +106,10 @@ export const DENIED_TO_SPEAKER: readonly AccessRequest[] = [
   ],
 ];
 
-/** The requests for which the API server's authorizer gives this answer. */
+/**
+ * Asks the API server whether this ServiceAccount may make each request. Returns the allowed
+ * requests if `answer` is true, and the denied ones if it's false.
+ */
 export async function filterByDecision(
   lab: KindLab,
   answer: boolean,

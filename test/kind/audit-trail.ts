@@ -1,6 +1,7 @@
 /**
- * Summarizes Herald's requests to the API server. The summary is kept for the comparison with the
- * chart's permissions.
+ * Extracts Herald's requests from the API servers' audit logs, and saves them as an audit trail.
+ * After the tests on kind, test/rights-of-run.test.ts compares the trails with the chart's RBAC
+ * rules.
  */
 import { createReadStream, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,22 +10,22 @@ import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { CHECKOUT } from "../../lab/programs.ts";
 
 /**
- * Directory of the trails, one file per group of tests: `NAME.jsonl`, one TrailLine per line.
- * `make test-e2e` empties it when it starts.
+ * The directory of the audit trails. Each group of tests writes one file `NAME.jsonl`, with one
+ * `TrailLine` per line. `make test-e2e` empties the directory when it starts.
  */
 export const TRAIL_FOLDER = join(CHECKOUT, "test-results/audit");
 
 const HTTP_FORBIDDEN = 403;
 
 /**
- * A request of one of Herald's ServiceAccounts. Without `resource` it was for a `url` outside of
- * the API's objects.
+ * A request that one of Herald's ServiceAccounts sent to the API server. It has either a
+ * `resource`, or the `url` of a non-resource endpoint such as `/version`.
  */
 export interface AuditedRequest {
   /** Name of the ServiceAccount, in Herald's namespace. */
   readonly user: string;
   readonly verb: string;
-  /** Empty for the core group. */
+  /** The resource's API group. It's empty for the core group. */
   readonly group?: string;
   readonly resource?: string;
   readonly subresource?: string;
@@ -35,12 +36,15 @@ export interface AuditedRequest {
   readonly code: number;
 }
 
-/** A line of a trail: values of the chart, or a request. */
+/**
+ * A line of an audit trail: either the Helm values that a test installed the chart with, or a
+ * request of Herald.
+ */
 export type TrailLine = { readonly values: Readonly<Record<string, unknown>> } | AuditedRequest;
 
 /**
- * An installation, upgrade, or removal of the chart with these values: its begin and end, in Unix
- * ms.
+ * An installation, upgrade, or removal of the chart with these Helm values. `from` and `to` are its
+ * start and its end, in Unix milliseconds.
  */
 export interface ReleaseStep {
   readonly from: number;
@@ -66,10 +70,11 @@ interface AuditEvent {
 }
 
 /**
- * Herald's requests in an audit log since the first of these steps, without duplicates. It omits
- * denied requests during an upgrade, because permissions change then.
+ * Returns Herald's requests in an audit log since the chart's installation, which is the first of
+ * `steps`, without duplicates. It omits requests that were denied during a later step, because
+ * permissions change then.
  *
- * @param log lines of JSON. Another line is an error.
+ * @param log the lines of the audit log, each with one event as JSON
  */
 export async function auditedRequests(
   log: Iterable<string> | AsyncIterable<string>,
@@ -79,12 +84,13 @@ export async function auditedRequests(
   const found = new Map<string, AuditedRequest>();
   const [first, ...upgrades] = steps;
   for await (const line of log) {
-    // Parsing takes time, and most lines belong to others.
+    // Parsing takes time, and most lines are about other users, so skip those first.
     if (!line.includes(prefix)) continue;
     const event = JSON.parse(line) as AuditEvent;
-    // MetalLB can be in the same namespace.
+    // MetalLB's ServiceAccounts can be in the same namespace.
     if (!event.user.username.startsWith(`${prefix}herald-`)) continue;
-    // The controller sends a dry run that its admission policy must refuse.
+    // Denied dry runs are expected: the controller sends one to check that its admission policy
+    // refuses it.
     if (event.requestURI.includes("dryRun=")) continue;
     const request = requestOf(event, event.user.username.slice(prefix.length));
     const at = Date.parse(event.requestReceivedTimestamp);
@@ -100,7 +106,10 @@ export async function auditedRequests(
   return [...found.values()];
 }
 
-/** Writes a trail from the logs of all API servers. It replaces one with the same name. */
+/**
+ * Writes Herald's requests in the audit logs of all API servers to the audit trail with this name.
+ * An existing trail with that name is replaced.
+ */
 export async function writeTrail(
   name: string,
   auditLogs: readonly string[],

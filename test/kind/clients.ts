@@ -1,4 +1,7 @@
-/** Clients that use Services all the time. */
+/**
+ * Clients that use Services continuously during a test on kind, and record failed connections and
+ * which nodes answer ARP.
+ */
 import assert from "node:assert/strict";
 import { eventually } from "../../lab/eventually.ts";
 import {
@@ -17,15 +20,15 @@ import {
 } from "../../lab/observers/traffic.ts";
 import type { KindLab } from "./kind-lab.ts";
 
-/** The leaders, by name of the Service. */
+/** The VIP and the leader of each Service, by the Service's name. */
 export type Leaders = ReadonlyMap<string, Leadership>;
 
 /** Timeout for starting pods on a busy machine. */
 export const BUDGET = { timeoutMs: 180_000 } as const;
 
 /**
- * Waits until the speakers of these nodes (by default, all) consider exactly the other speakers
- * alive.
+ * Waits until the speaker on each of these nodes (by default, all) counts as many live members as
+ * there are other nodes in the list.
  */
 export async function expectMembers(
   lab: KindLab,
@@ -43,21 +46,24 @@ export async function expectMembers(
   }
 }
 
-/** The results of one Service's client. */
+/**
+ * What the client of one Service saw: its connections and UDP requests, and the replies to its ARP
+ * requests.
+ */
 export interface ClientResults {
   readonly name: string;
   readonly attempts: TrafficResults;
   readonly answers: AnswersSeen;
   /**
-   * Nodes that answered, in order. Nodes that gave way after a moment are left out, because during
-   * a handover both answer. If the address didn't move, it's one node.
+   * The nodes that answered ARP for the VIP, in order. If the VIP didn't move, it's one node. A
+   * node that answered only for a moment is left out, because two nodes answer during a handover.
    */
   readonly answeringNodes: readonly string[];
 }
 
 /**
- * Maximum time in which two nodes answer before one receives the other's claim. The simulation
- * proves it (docs/contributing/leadership.md).
+ * The time for which two nodes may both answer for a VIP, until one receives the other's claim. A
+ * node that answers for less than this doesn't count as a leader.
  */
 const MAX_OVERLAP_MS = 1000;
 
@@ -68,8 +74,8 @@ interface ServiceClient {
 }
 
 /**
- * A client per Service. It sends UDP requests, opens TCP connections, and sends ARP requests for
- * the address.
+ * Runs one client for each Service. Each client continuously sends UDP requests, opens TCP
+ * connections, and sends ARP requests for the Service's VIP.
  */
 export class Clients {
   readonly #lab: KindLab;
@@ -80,7 +86,10 @@ export class Clients {
     this.#clients = clients;
   }
 
-  /** Resolves when each Service has been answered by its leader for a second. */
+  /**
+   * Starts the clients. Returns when each Service's leader answers ARP, and its connections have
+   * worked for a second.
+   */
   static async start(lab: KindLab, leaders: Leaders): Promise<Clients> {
     const clients = await Promise.all(
       [...leaders].map(async ([name, { address, node }]) => {
@@ -93,17 +102,16 @@ export class Clients {
     return new Clients(lab, clients);
   }
 
-  /** Waits for a second in which all Services answer. */
+  /** Waits until the connections to each Service have worked for a second. */
   async untilSteady(): Promise<void> {
     await Promise.all(this.#clients.map(({ traffic }) => traffic.untilServed(RECOVERY_MS)));
   }
 
   /**
-   * Waits until all clients have received answers for a second, stops them, and prints their
-   * results.
+   * Waits until the connections to each Service have worked for a second, stops the clients, and
+   * prints and returns their results.
    *
-   * @param what the
-   *   failure that happened
+   * @param what describes what happened, for the printed lines
    */
   async stop(what: string): Promise<ClientResults[]> {
     await this.untilSteady();
@@ -138,12 +146,12 @@ function describeResults({ name, attempts, answers, answeringNodes }: ClientResu
 }
 
 /**
- * Number of new connections that can fail. On a busy machine, kube-proxy loses one in some hundred,
- * even if no address moves and all ARP answers arrive within 10 ms.
+ * The share of new connections that may fail. On a busy machine, kube-proxy loses one in several
+ * hundred, even if no VIP moves and all ARP replies arrive within 10 ms.
  */
 const LOST_CONNECTIONS = 0.01;
 
-/** @throws AssertionError if more new connections failed than would without Herald. */
+/** Asserts that no more new connections failed than kube-proxy alone loses on a busy machine. */
 export function expectConnectionsServed(results: ClientResults): void {
   const { failed, opened } = results.attempts;
   assert.ok(failed.length <= Math.ceil(LOST_CONNECTIONS * opened.length), describeResults(results));

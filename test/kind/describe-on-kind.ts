@@ -7,11 +7,11 @@ import { KindLab } from "./kind-lab.ts";
 const LOGS = `${CHECKOUT}/test-results/kind`;
 
 /**
- * A group of tests on the kind cluster that all files share. It begins without Services, pools, and
- * other resources.
+ * Declares a group of tests on the kind cluster that all files share. The group begins without the
+ * Services, pools, and other resources of earlier tests.
  *
- * @param options `name` is for the group's logs. With `herald: false`, Herald isn't installed, nor
- *   are its CRDs.
+ * @param options `name` names the group's logs. With `herald: false`, neither Herald nor its CRDs
+ *   are installed.
  * @param define declares the tests.
  */
 export function describeOnKind(
@@ -27,7 +27,7 @@ export function describeOnKind(
       if (options.herald !== false) await lab.startHerald();
       failed = false;
     };
-    // Vitest repeats failed tests, but no failed hook.
+    // Vitest retries a failed test, but not a failed hook, so this hook retries the start itself.
     beforeAll(() =>
       start().catch((error: unknown) => {
         console.error(error);

@@ -93,7 +93,10 @@ function nodeOfOnlyPod(
   );
 }
 
-/** The node with the pod leads and answers, and the pod receives the client's real address. */
+/**
+ * Waits until this node leads the Service and answers ARP for it, and its pod answers and sees the
+ * client's real address.
+ */
 async function expectServedFrom(lab: KindLab, name: string, node: string): Promise<Leadership> {
   const address = await expectAddress(lab, name);
   await expectLeader(lab, name, address, node);
@@ -111,7 +114,7 @@ async function expectServedFrom(lab: KindLab, name: string, node: string): Promi
   return { address, node, object: name };
 }
 
-/** These nodes answered in this order. */
+/** Asserts that exactly these nodes answered ARP for the Service's VIP, in this order. */
 function expectAnsweringNodes(
   { name, answeringNodes }: ClientResults,
   expected: readonly string[],
@@ -162,7 +165,8 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
   test("the last endpoint is announced while it terminates, then withdrawn", async () => {
     const policies = ["Cluster", "Local"] as const;
     const nameOf = (policy: string): string => `last-${policy.toLowerCase()}`;
-    // Longer than the whole test, which ends the pod's program itself.
+    // The pod keeps terminating for longer than the test needs. The test kills its process at the
+    // end.
     const drainSeconds = 170;
     await applyAll(
       lab,
@@ -251,13 +255,13 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
         );
       },
     );
-    // The client's UDP socket is one flow. kube-proxy sends it to the same pod until that pod is
-    // gone, so its losses have another reason.
+    // Only TCP is checked. kube-proxy sends the client's UDP flow to the same pod until that pod is
+    // gone, so UDP requests get lost with any load balancer.
     expectConnectionsServed(results);
     expectAnsweringNodes(results, [node]);
   });
 
-  /** Uses the Service before, during, and after an event. */
+  /** Runs `happen` while a client uses the Service, and returns what the client saw. */
   async function whileUsed(
     name: string,
     leadership: Leadership,

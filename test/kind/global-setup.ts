@@ -1,7 +1,10 @@
 import { addToSummary } from "../summary.ts";
 import { KindLab } from "./kind-lab.ts";
 
-/** Creates the cluster before the first test. On a busy machine, kubeadm sometimes gives up. */
+/**
+ * Creates the kind cluster before the first test. It tries twice, because kubeadm sometimes times
+ * out on a busy machine.
+ */
 export async function setup(): Promise<void> {
   await KindLab.up().catch((error: unknown) => {
     console.error(error);
@@ -10,7 +13,7 @@ export async function setup(): Promise<void> {
   });
 }
 
-/** Removes it after the last one. */
+/** Removes the kind cluster after the last test. */
 export async function teardown(): Promise<void> {
   await KindLab.remove();
 }

@@ -16,8 +16,8 @@ import { type BackendOptions, backends, onEveryNode, rolledOut } from "./workloa
 export const INGRESS_VIP = "172.20.250.10";
 
 /**
- * The values that the guides recommend. The tests don't have Traefik's chart, so `traefik` puts
- * them where its templates would.
+ * The Helm values for Traefik that Herald's guides recommend. The tests don't have Traefik's chart,
+ * so the function `traefik` puts the values where the chart's templates would.
  */
 const VALUES = load(readFileSync(join(CHECKOUT, "examples/traefik-values.yaml"), "utf8")) as {
   readonly service: { readonly spec: { readonly externalTrafficPolicy: string } };
@@ -27,15 +27,18 @@ const VALUES = load(readFileSync(join(CHECKOUT, "examples/traefik-values.yaml"),
   readonly additionalArguments: readonly string[];
 };
 
-/** The shape of the installation. */
+/** How Traefik and the application behind it are installed. */
 export interface IngressOptions {
-  /** Makes Traefik a Deployment. By default, it's a DaemonSet. */
+  /** Makes Traefik a Deployment with this many pods. By default, it's a DaemonSet. */
   readonly replicas?: number;
   /** The policy of Traefik's Service. The default is Local. */
   readonly externalTrafficPolicy?: "Cluster" | "Local";
   /** Whether Traefik has the ingress guide's settings for a fast failover. The default is true. */
   readonly followsGuide?: boolean;
-  /** Whether its pods serve on after SIGTERM. By default they don't, so that a test ends sooner. */
+  /**
+   * Whether Traefik's pods keep serving for a while after SIGTERM. By default they don't, so that a
+   * test ends sooner.
+   */
   readonly stopsGracefully?: boolean;
   /** The application. By default, it's a Deployment with one pod on each node. */
   readonly application?: BackendOptions;
@@ -62,7 +65,7 @@ export async function installIngress(lab: KindLab, options: IngressOptions = {})
     ingress("web"),
   ];
   await lab.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-  // MetalLB can be ready before its webhook.
+  // Retry, because MetalLB's controller can be Ready before its webhook answers.
   await eventually(
     () => lab.apply(pool("main", [`${INGRESS_VIP}-172.20.250.60`]) + advertisement("all")),
     { ...BUDGET, what: "the webhooks to admit the pool" },
@@ -86,7 +89,7 @@ function traefik({
   );
   const container = {
     name: "traefik",
-    // Any image with the C library serves, because the program comes from the node.
+    // Any image with the C library works, because the program is mounted from the node.
     image: "nginx:1",
     command: [`${TRAEFIK_FOLDER}/traefik`],
     args: [

@@ -14,6 +14,7 @@ import { NAME, NODES, addressOf, docker, kind, run } from "./cluster/docker.ts";
 import { KindHosts } from "./cluster/hosts.ts";
 import { heraldImage, waitForRelease } from "./release.ts";
 
+/** The names of the kind cluster's three nodes. */
 export const [NODE1, NODE2, NODE3] = NODES;
 
 /** Timeout for a node to boot on a busy machine. */
@@ -35,7 +36,10 @@ export class KindLab extends Lab {
     this.#cluster = cluster;
   }
 
-  /** The running cluster. */
+  /**
+   * Returns the cluster that is already running, for example the one that the global setup has
+   * created.
+   */
   static override find(): KindLab {
     return new KindLab(new KindHosts(labFolder("kind")));
   }
@@ -68,14 +72,14 @@ export class KindLab extends Lab {
     return NODES;
   }
 
-  /** File with the administrator's credentials. It names the API server of one node. */
+  /** The path of the administrator's kubeconfig. It points to the API server of one node. */
   get kubeconfig(): string {
     return this.#cluster.folder.kubeconfig;
   }
 
   /**
-   * Makes later commands use the API server of another node. `powerOff` does this itself, but
-   * a watch that is already running stays with its API server.
+   * Makes later commands use the API server of another node than this one. `powerOff` does this
+   * itself, but a watch that is already running stays with its API server.
    */
   avoid(node: string): void {
     this.#cluster.avoid(node);
@@ -92,7 +96,10 @@ export class KindLab extends Lab {
     }
   }
 
-  /** With kubectl, which knows the credentials and an API server that runs. */
+  /**
+   * Reads a path of the Kubernetes API. It uses kubectl, whose kubeconfig has the credentials and
+   * points to a running API server.
+   */
   override async read(path: string): Promise<unknown> {
     return JSON.parse(await this.kubectl(["get", "--raw", path]));
   }
@@ -101,7 +108,10 @@ export class KindLab extends Lab {
     return addressOf(node, "MacAddress");
   }
 
-  /** Makes the host `REMOTE` usable, until a node reboots. */
+  /**
+   * Creates the client host in another subnet, and the nodes' routes to it. Call it again after a
+   * node has rebooted, because the node loses its route.
+   */
   connectRemote(): Promise<void> {
     return this.#cluster.connectRemote();
   }
@@ -157,8 +167,8 @@ export class KindLab extends Lab {
   }
 
   /**
-   * Runs a command of the node's own, with its files and processes. `exec` runs programs of this
-   * machine in its network.
+   * Runs a command inside a node's container, with the node's own files and processes, and returns
+   * its output. In contrast, `exec` runs a program of this machine in the node's network namespace.
    */
   async onNode(node: string, argv: readonly string[]): Promise<string> {
     return docker("exec", node, ...argv);
@@ -224,8 +234,8 @@ export class KindLab extends Lab {
   }
 
   /**
-   * Installs, upgrades, or removes the chart. Refused requests are normal meanwhile, because
-   * permissions change.
+   * Runs `change`, which installs, upgrades, or removes the chart, and records when it ran. The
+   * audit trail ignores denied requests during an upgrade, because permissions change then.
    */
   async changeRelease(
     change: () => Promise<unknown>,
@@ -271,13 +281,13 @@ export class KindLab extends Lab {
 
   /** Saves the logs of all nodes and pods. */
   async exportLogs(folder: string): Promise<void> {
-    // It fails where a node lacks crictl, but saves everything else.
+    // The export fails if a node lacks crictl, but it still saves everything else.
     await kind("export", "logs", folder).catch(() => undefined);
   }
 
   /**
-   * Saves Herald's requests to the API server under this name, for the comparison with the chart's
-   * permissions.
+   * Saves Herald's requests to the API server as an audit trail with this name. A later test
+   * compares the trails with the chart's RBAC rules.
    */
   async keepTrail(name: string): Promise<void> {
     const logs = NODES.map((node) => auditLog(this.#cluster.folder, node));

@@ -1,4 +1,7 @@
-/** A new installation with default values, with an ingress controller and the API server's VIP. */
+/**
+ * Tests the power failure of a node, in a new installation with default values that announces an
+ * ingress controller and a VIP for the API server.
+ */
 import assert from "node:assert/strict";
 import { afterAll, beforeEach, onTestFailed, onTestFinished, test } from "vitest";
 import { eventually } from "../../lab/eventually.ts";
@@ -13,7 +16,7 @@ import { INGRESS_VIP, installIngress } from "./ingress.ts";
 describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
   const guide = new PageCommands(lab, "docs/guides/api-server-vip.md", {
     "192.168.1.100": API_SERVER_VIP,
-    // kubeadm gives the label another value than k3s.
+    // The guide has k3s's value of the control plane label. With kubeadm, the value is empty.
     'control-plane: "true"': 'control-plane: ""',
   });
 
@@ -33,7 +36,8 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
   test("serves kubectl and an application when the node of their VIPs loses power", async () => {
     await installIngress(lab);
     await expectMembers(lab);
-    // The worst case: nothing updates the EndpointSlices until its Lease has expired.
+    // The worst case is the node of the active kube-controller-manager: Kubernetes updates no
+    // EndpointSlice until that Lease has expired.
     const victim = await activeControllerManager(lab);
     for (const service of ["default/traefik", "kube-system/api-server"]) {
       await eventually(
@@ -51,7 +55,8 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
     onTestFailed(() => lab.restore(victim));
     const nodes = await nodesThroughVip();
     assert.match(nodes, new RegExp(`^${victim} +Ready `, "m"), "Kubernetes hasn't noticed yet");
-    // Kubernetes gives no reason when it marks a pod.
+    // The reason NodeDown shows that Herald marked the pod as not ready. Kubernetes sets no reason
+    // when it does so.
     await eventually(async () => assert.equal(await readinessOn(victim), "FalseNodeDown"), {
       ...BUDGET,
       what: "Herald to mark Traefik's pod",
@@ -98,7 +103,10 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
     });
   }
 
-  /** Only a controller's log shows who updated the slice of the application behind Traefik. */
+  /**
+   * Asserts that Herald's controller has updated the EndpointSlice of the application behind
+   * Traefik. Only the controller's log shows who did it.
+   */
   async function expectSliceUpdated(victim: string): Promise<void> {
     const read = ["sh", "-c", "cat /var/log/pods/*_herald-controller-*/*/*.log || true"];
     const others = lab.nodes.filter((node) => node !== victim);

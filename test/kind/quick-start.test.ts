@@ -1,6 +1,6 @@
 /**
- * From a newcomer's first minutes to the uninstallation: the commands of the pages, as the pages
- * print them.
+ * Runs the commands of the installation guide, the tutorial, and the guide to upgrading and
+ * uninstalling on kind, exactly as the pages print them.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -17,7 +17,7 @@ import { describeOnKind } from "./describe-on-kind.ts";
 import type { KindLab } from "./kind-lab.ts";
 
 const ADDRESSES = { "192.168.1.": "172.20.255." } as const;
-/** Docker's host, in the network of the nodes. */
+/** The address of the test's image registry: that of Docker's host in the nodes' network. */
 const REGISTRY_ADDRESS = "172.20.0.1";
 
 describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) => {
@@ -42,7 +42,8 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
   });
 
   test("stops before it builds anything if the cluster has MetalLB", async () => {
-    // Its pod can't start, but the chart looks only at the Deployment.
+    // Imitate MetalLB with a Deployment. Its pod can't start, but the chart looks only at the
+    // Deployment.
     const image = "--image=localhost:1/metallb/controller";
     await lab.kubectl(["create", "deployment", "controller", image]);
     onTestFinished(async () => {
@@ -55,7 +56,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
   });
 
   test("ends with a working address", async () => {
-    // A second try begins without Herald too.
+    // If Vitest retries this test, the retry must begin without Herald too.
     await lab.clear();
     expect(await installation.run("Build and install")).toContain(
       `in the cluster "kind-${NAME}" at https://`,
@@ -65,7 +66,8 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     expect([...new Set(images.split(" "))]).toEqual([
       expect.stringMatching(`^${registry.host}/your-name/herald-image:dev@sha256:\\w{64}$`),
     ]);
-    // Helm waits only for the pods. The controller creates the advertisement after the pool.
+    // Helm waits only for the pods, not for the pool and the advertisement that the controller then
+    // creates. The advertisement comes last.
     await eventually(
       () => lab.kubectl(["get", "l2advertisement", "herald", "-n", HERALD_NAMESPACE]),
       { ...WITHIN, what: "the resources of the value layer2Addresses" },
@@ -114,7 +116,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
         )?.[1] ?? assert.fail("no webhooks");
       const ready =
         status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime ?? "";
-      // Kubernetes gives whole seconds.
+      // Allow one second, because Kubernetes rounds the condition's time down to whole seconds.
       assert.ok(
         Date.parse(ready) + 1000 > Date.parse(served),
         `${metadata.name} was Ready at ${ready}, and its webhooks answered at ${served}`,
@@ -140,7 +142,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
         { ...WITHIN, what: String(expected) },
       );
 
-    // The first try can have changed or deleted the application.
+    // If this is a retry, the first attempt may have changed or deleted the application.
     await lab.kubectl(["delete", "service,deployment", "hello", "--ignore-not-found"]);
     await tutorial.run("Expose an application");
     const first = await leader(() => true);
@@ -158,7 +160,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
   test("can be upgraded and uninstalled", async () => {
     const guide = new PageCommands(lab, "docs/guides/upgrade-and-uninstall.md");
     try {
-      // The first try can have removed Herald.
+      // If this is a retry, the first attempt may have removed Herald.
       if ((await lab.releases()).length === 0) await installation.run("Build and install");
       await guide.run("Upgrade");
       await guide.run("Uninstall");

@@ -1,4 +1,4 @@
-/** The README's section on kind, pasted into one shell. */
+/** Runs the commands of the README's section "Try it on kind" in one shell. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
@@ -7,7 +7,10 @@ import { pageBlocks } from "../lab/page-commands.ts";
 import { run } from "./cluster/docker.ts";
 import { heraldImage } from "./release.ts";
 
-/** You can have a cluster with the README's name yourself. */
+/**
+ * The name of the test's cluster. It differs from the README's, because the developer may have a
+ * cluster with that name.
+ */
 const CLUSTER = "herald-readme";
 
 test("a reader who tries Herald on kind sees the MAC address change", async () => {
@@ -24,7 +27,8 @@ test("a reader who tries Herald on kind sees the MAC address change", async () =
   console.log(stdout);
 
   expect(stdout).toContain("Welcome to nginx");
-  // A gratuitous ARP would show the new MAC address even to an arping that gets no more replies.
+  // Count only unicast replies. A gratuitous ARP would show the new MAC address even if arping got
+  // no more replies.
   const macs = [...stdout.matchAll(/^Unicast reply from \S+ \[(\S+)\]/gm)].map(([, mac]) => mac);
   expect(macs.filter((mac, index) => mac !== macs[index - 1])).toHaveLength(2);
   expect((await run("kind", ["get", "clusters"])).stdout).not.toContain(CLUSTER);

@@ -1,4 +1,4 @@
-/** Herald's image, and the state of its pods. */
+/** Finds Herald's image archive, and waits for the pods of an installation. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
@@ -7,7 +7,7 @@ import { ARCHITECTURE, CHECKOUT, LabUnavailable } from "../../lab/programs.ts";
 
 const READY_BUDGET_MS = 180_000;
 
-/** Runs kubectl, and fails with its message. */
+/** A function that runs kubectl and returns its output, or rejects with its error message. */
 type Kubectl = (args: readonly string[]) => Promise<string>;
 
 /**
@@ -43,7 +43,10 @@ export async function waitForRelease(kubectl: Kubectl): Promise<void> {
   }
 }
 
-/** Name, generations and counts of a workload. */
+/**
+ * A JSONPath template that prints one line for each Deployment or DaemonSet: its name, its
+ * generation and observed generation, and its numbers of desired, ready, updated, and current pods.
+ */
 const ROLLOUT =
   "{range .items[*]}{.metadata.name} {.metadata.generation} {.status.observedGeneration} " +
   "{.spec.replicas}{.status.desiredNumberScheduled} " +
@@ -69,7 +72,11 @@ async function whyNotReady(kubectl: Kubectl): Promise<string> {
   return asked.join("\n");
 }
 
-/** The newest archive of Herald's image for this machine. */
+/**
+ * The path of the newest archive of Herald's image for this machine's architecture.
+ *
+ * @throws LabUnavailable if there is none, or if it's older than the built speaker
+ */
 export function heraldImage(): string {
   const folder = process.env["HERALD_IMAGES"] ?? join(CHECKOUT, "dist/image");
   const found = existsSync(folder)
@@ -80,7 +87,7 @@ export function heraldImage(): string {
   const youngest = found.toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)[0];
   if (youngest === undefined) {
     throw new LabUnavailable(
-      `${folder} holds no image of Herald for ${ARCHITECTURE}: run 'make image' first.`,
+      `${folder} has no image of Herald for ${ARCHITECTURE}: run 'make image' first.`,
     );
   }
   const program = join(CHECKOUT, "dist/speaker.mjs");

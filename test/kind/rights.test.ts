@@ -31,7 +31,10 @@ import {
 import { describeOnKind } from "./describe-on-kind.ts";
 import { NODE1 } from "./kind-lab.ts";
 
-/** Starting pods, and whatever goes through kubectl, takes its time on a busy machine. */
+/**
+ * The timeout for starting pods, and for anything else that goes through kubectl, on a busy
+ * machine.
+ */
 const BUDGET = { timeoutMs: 180_000 } as const;
 
 /** The processes of a program on all nodes. The nodes are containers, so this machine sees them. */
@@ -40,7 +43,7 @@ function processesOf(program: "controller" | "speaker"): number[] {
     try {
       return readFileSync(`/proc/${pid}/cmdline`, "utf8");
     } catch {
-      // It has ended.
+      // The process has exited meanwhile.
       return "";
     }
   };
@@ -65,7 +68,7 @@ function confinementOf(pid: number): {
   return { status: Object.fromEntries(fields), root };
 }
 
-/** The bit of CAP_NET_RAW, as /proc writes it. */
+/** A capability set with only CAP_NET_RAW, as /proc/PID/status prints it. */
 const NET_RAW = "0000000000002000";
 const NONE = "0000000000000000";
 const SECCOMP_FILTER = "2";
@@ -358,7 +361,8 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
             "-o",
             'jsonpath={range .items[*]}{.reason} {.count}{"\\n"}{end}',
           ]);
-          // A paused speaker can lose the address and get it again, which it reports again.
+          // The count can exceed 2: a speaker that was paused can lose the VIP and get it back, and
+          // then reports that again.
           for (const reason of ["IPAllocated", "nodeAssigned"]) {
             assert.match(text, new RegExp(`^${reason} ([2-9]|[1-9]\\d+)$`, "m"));
           }

@@ -24,7 +24,10 @@ const LATE_CONNECTIONS = 0.05;
 const METALLB_PODS = "app.kubernetes.io/name=metallb";
 
 describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }, (lab) => {
-  /** The VIPs, if the previous test has left them with MetalLB. */
+  /**
+   * The VIPs, if the previous test ended with MetalLB serving them. The next test then needn't
+   * install MetalLB again.
+   */
   let left: readonly string[] | undefined;
 
   async function servedByMetalLb(): Promise<readonly string[]> {
@@ -101,7 +104,10 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
   }
 });
 
-/** Both clients could connect all the time. */
+/**
+ * Asserts that both clients could open new connections throughout, apart from the few that a busy
+ * machine delays.
+ */
 function expectServed({ regular, newcomer }: ClientImpact): void {
   for (const client of [regular, newcomer]) {
     const { failed, opened } = client;
@@ -109,14 +115,20 @@ function expectServed({ regular, newcomer }: ClientImpact): void {
   }
 }
 
-/** Both clients could connect all the time, and no connection was dropped. */
+/**
+ * Asserts that both clients could connect throughout, that no VIP moved, and that no open
+ * connection broke.
+ */
 function expectUndisturbed(impact: ClientImpact): void {
   expectServed(impact);
   const { moved, regular } = impact;
   assert.deepEqual({ moved, dropped: regular.cuts }, { moved: [], dropped: [] });
 }
 
-/** Returns a check that no Service had another address or none meanwhile, and no pool is new. */
+/**
+ * Starts to watch the Services' IP addresses. Returns a function that asserts that no Service has
+ * lost or changed its address since then, even briefly, and that no pool was recreated.
+ */
 async function watchAddresses(lab: KindLab): Promise<() => Promise<void>> {
   const pools = (): Promise<string> =>
     lab.kubectl(["get", "ipaddresspools", "-A", "-o=jsonpath={.items[*].metadata.uid}"]);
@@ -130,7 +142,10 @@ async function watchAddresses(lab: KindLab): Promise<() => Promise<void>> {
   return async () => assert.deepEqual([await pools(), history.moves()], [before, []]);
 }
 
-/** The CRD of BGPPeer still has MetalLB's conversion webhook, and Herald serves it. */
+/**
+ * Waits until the API server converts a BGPPeer of the version v1beta1. The CRD still has MetalLB's
+ * conversion webhook, so Herald must serve it.
+ */
 async function expectConversion(lab: KindLab): Promise<void> {
   const peer = JSON.stringify({
     apiVersion: "metallb.io/v1beta1",

@@ -21,23 +21,36 @@ export const VIP_COUNT = 20;
 /** Number of connections per VIP that stay open. */
 export const OPEN_CONNECTIONS = 2;
 
-/** What the clients noticed of a change. */
+/**
+ * How a change, such as the switch from MetalLB to Herald, affected two clients and the VIPs'
+ * leaders.
+ */
 export interface ClientImpact {
-  /** A client behind a router, which asks for the VIPs' MAC addresses about twice a minute. */
+  /**
+   * The results of a client behind a router. The router resolves the VIPs' MAC addresses about
+   * twice a minute.
+   */
   readonly regular: TrafficResults;
-  /** A client in the nodes' subnet, which asks for them before each connection. */
+  /**
+   * The results of a client in the nodes' subnet, which resolves a VIP's MAC address before each
+   * connection.
+   */
   readonly newcomer: TrafficResults;
-  /** The VIPs that have another node afterwards. */
+  /** The VIPs for which another node answers after the change. */
   readonly moved: readonly string[];
 }
 
-/** An image that no node has. Nothing listens on the port of its registry. */
+/**
+ * An image that can't be pulled, to make an installation fail: no node has it, and nothing listens
+ * on its registry's port.
+ */
 export const MISSING_IMAGE = "localhost:1/herald";
 
 /**
- * The commands of the migration guide, for the release of `serveWithMetalLb`. Close them after use.
+ * The commands of the guide "Migrate from MetalLB", adapted to the Helm release that
+ * `serveWithMetalLb` installs. Call `close` on the result after use.
  *
- * @param image a repository in place of the chart's own
+ * @param image an image repository to install instead of the chart's default
  */
 export function migrationGuide(lab: KindLab, image?: string): PageCommands {
   const flags =
@@ -56,7 +69,10 @@ export async function tagImage(lab: KindLab, to: string): Promise<void> {
   }
 }
 
-/** Clears the cluster, and serves the VIPs with MetalLB. */
+/**
+ * Clears the cluster, installs MetalLB with this deployment tool, and creates Traefik and the other
+ * Services. Returns when all of them have a VIP.
+ */
 export async function serveWithMetalLb(
   lab: KindLab,
   tool: Tool,
@@ -86,7 +102,10 @@ export async function serveWithMetalLb(
   return { release, addresses };
 }
 
-/** Makes a change while two clients use the VIPs, until the pods and the clients have settled. */
+/**
+ * Runs `change` while two clients use the VIPs. Waits until the load balancer's pods are ready and
+ * both clients are served, and returns how the change affected the clients.
+ */
 export async function whileServing(
   lab: KindLab,
   addresses: readonly string[],

@@ -1,13 +1,16 @@
-/** Pods that answer with a `BackendAnswer`, over HTTP on port 8080 and UDP on port 8081. */
+/**
+ * Manifests for backend pods, which answer HTTP on port 8080 and UDP on port 8081 with their own
+ * name, their node, and the client's address.
+ */
 import { BACKEND_IMAGE } from "../../lab/images.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { RESOURCES } from "../lab/walkthrough/manifests.ts";
 
-/** Number and place of the pods. */
+/** How many backend pods run, where they run, and how they stop. */
 export interface BackendOptions {
-  /** By default, one on every node. */
+  /** The number of pods. Without this and `node`, a DaemonSet runs one pod on every node. */
   readonly replicas?: number;
-  /** A node for all pods. */
+  /** Runs all pods on this node. */
   readonly node?: string;
   /** Seconds that a pod continues to answer after SIGTERM. The default is 0. */
   readonly drainSeconds?: number;

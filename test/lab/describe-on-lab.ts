@@ -6,9 +6,9 @@ import { Lab, whyNoLab } from "../../lab/lab.ts";
 import { addToSummary } from "../summary.ts";
 import { downAndCheckLogs, expectErrors } from "./logged-errors.ts";
 
-/** The lab for a group of tests. */
+/** The settings of the lab that a group of tests runs in. */
 export interface OnLabOptions {
-  /** Name of the lab. No other test can use it. */
+  /** The name of the lab. It must be unique among all test files. */
   readonly name: string;
   readonly nodes: number;
   /** Time until a silent Node becomes NotReady. The default is 20. */
@@ -18,7 +18,7 @@ export interface OnLabOptions {
   readonly podNetwork?: PodNetwork;
   /** Hosts, pods, and Services have no IPv4 addresses. */
   readonly ipv6Only?: boolean;
-  /** With false, the tests install Herald themselves. */
+  /** How Herald is started. With false, the tests install it themselves. */
   readonly herald?: HeraldOptions | false;
   /** Changes the lab before Herald starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;
@@ -41,7 +41,7 @@ export function describeOnLab(
     reason === undefined ? title : `${title} (${reason})`,
     () => {
       let running: Lab | undefined;
-      // Set until the lab is ready, so that the logs of a failed start are kept too.
+      // This stays true until the lab is ready, so that the logs of a failed start are kept too.
       let failed = true;
       const start = async (): Promise<void> => {
         running = await Lab.up(options);
@@ -49,7 +49,7 @@ export function describeOnLab(
         if (options.herald !== false) await running.startHerald(options.herald);
         failed = false;
       };
-      // Vitest repeats failed tests, but no failed hook.
+      // Vitest retries a failed test, but not a failed hook, so this hook retries the start itself.
       beforeAll(() =>
         start().catch(async (error: unknown) => {
           console.error(error);
@@ -74,7 +74,8 @@ export function describeOnLab(
 
 /** Deletes all Services, Deployments, pools, and advertisements for the next test. */
 export async function clear(lab: Lab): Promise<void> {
-  // A speaker can hear of the deleted pool before it hears of the deleted Services.
+  // A speaker can see the deletion of the pool before that of the Services, and then logs that it
+  // refuses the configuration.
   expectErrors(lab, "configRefused");
   await lab.kubectl([
     "delete",

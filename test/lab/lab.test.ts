@@ -47,7 +47,8 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
     const pid = bystander.pid ?? 0;
     const record = cluster.processes.register("unrelated", pid, ["sleep"]);
     expect(record).toBeDefined();
-    // A record of an ended process whose number the kernel has used again.
+    // Change the recorded start time, as if the recorded process had ended and the kernel had
+    // reused its pid.
     const { writeFileSync } = await import("node:fs");
     writeFileSync(
       `${cluster.folder.path}/processes/unrelated.json`,

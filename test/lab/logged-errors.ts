@@ -1,4 +1,7 @@
-/** Herald only logs an error, such as a violated invariant. A lab test must fail on it. */
+/**
+ * Makes a lab test fail if Herald has logged an unexpected error. Herald keeps running after an
+ * error such as a violated invariant, so the test wouldn't notice it otherwise.
+ */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -30,7 +33,10 @@ export async function downAndCheckLogs(
   assert.ok(errors.length === 0, `Herald logged errors. ${advice}:\n${errors.join("\n")}`);
 }
 
-/** The `error` lines of Herald's programs with other events, each after the name of its file. */
+/**
+ * The `error` lines in the logs of speakers and controllers whose event isn't one of `events`. Each
+ * line is prefixed with the name of its file.
+ */
 export function unexpectedErrors(logFolder: string, events: readonly string[]): string[] {
   return readdirSync(logFolder)
     .filter((file) => /^(speaker|controller)-.*\.log$/.test(file))

@@ -30,18 +30,18 @@ import type { KindLab } from "../kind/kind-lab.ts";
 export interface PageBlock {
   /** The first word after the fence: `sh`, `yaml`, ...; empty when there is none. */
   readonly language: string;
-  /** The file that the reader saves it as: `title="..."` after the language. */
+  /** The file name that the reader saves the block as, from `title="..."` after the language. */
   readonly file?: string;
   readonly text: string;
-  /** The headings above it, the outermost first. */
+  /** The headings of the sections that contain the block, the outermost first. */
   readonly headings: readonly string[];
-  /** Line of the fence, from 1. */
+  /** The line number of the opening fence, counted from 1. */
   readonly line: number;
 }
 
 /**
- * The fenced blocks of a page, in order; those in lists too, without their indentation. Readers
- * don't see blocks in comments, so those are left out.
+ * Returns the fenced code blocks of a Markdown page, in order. Blocks inside lists lose their
+ * indentation. Blocks inside HTML comments are left out, because readers don't see them.
  */
 export function pageBlocks(markdown: string): PageBlock[] {
   const blocks: PageBlock[] = [];
@@ -87,13 +87,19 @@ export function pageBlocks(markdown: string): PageBlock[] {
   return blocks;
 }
 
-/** Where commands run, such as the client of the kind cluster. */
+/**
+ * A place where a page's commands can run with access to a cluster, such as the client of the kind
+ * cluster.
+ */
 export interface Terminal extends Pick<KindLab, "kubeconfig" | "exec"> {
   /** Path of Helm. The default is Helm 3. */
   readonly helmPath?: string;
 }
 
-/** Runs the examples of one page. Its files and commands share a directory. */
+/**
+ * Runs the commands of one documentation page, section by section. The page's files and commands
+ * share a temporary directory.
+ */
 export class PageCommands {
   readonly #lab: Terminal;
   readonly #page: string;
@@ -173,7 +179,10 @@ export class PageCommands {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** The user's environment: the programs, access to the cluster, and to its nodes by ssh. */
+  /**
+   * Shell code that sets up the reader's environment: kubectl and Helm, the kubeconfig, and
+   * stand-ins for `sudo` and for `ssh` to a node.
+   */
   #preparation(): string {
     const { helmPath = programPath("helm") } = this.#lab;
     const path = `${dirname(helmPath)}:${dirname(programPath("kubectl"))}`;

@@ -5,7 +5,10 @@ import type { KindLab } from "../kind-lab.ts";
 
 /** Timeout for an election on a busy machine. */
 const BUDGET = { timeoutMs: 180_000 } as const;
-/** The active kube-controller-manager renews its Lease every two seconds. */
+/**
+ * The maximum age of a Lease whose holder counts as active. The active kube-controller-manager
+ * renews its Lease every two seconds.
+ */
 const FRESH_LEASE_MS = 5_000;
 
 /** The node of etcd's leader. */
@@ -36,7 +39,7 @@ export function activeControllerManager(lab: KindLab): Promise<string> {
   );
 }
 
-/** Makes the member on this node etcd's leader. */
+/** Makes the etcd member on this node the leader of etcd. */
 export async function moveEtcdLeader(lab: KindLab, node: string): Promise<void> {
   const call = async (on: string, method: string, body: object): Promise<string> => {
     const pki = "/etc/kubernetes/pki/etcd";

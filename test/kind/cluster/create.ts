@@ -1,9 +1,10 @@
 /**
- * Creates the nodes of the reference cluster. Each runs etcd, the control plane, and pods, and has
- * kubeadm's labels. Its kubelet and kube-proxy use its own API server, as in k3s and Talos.
+ * Creates the three kind nodes that the tests share. Each runs etcd, the control plane, and pods,
+ * and has kubeadm's labels. Its kubelet and kube-proxy use its own API server, as in k3s and Talos.
  *
- * kind would put a load balancer in front of several API servers. So it creates two workers here,
- * and kubeadm promotes them. All timeouts and Leases have Kubernetes' defaults.
+ * kind would put a load balancer in front of several API servers. To avoid that, kind creates two
+ * of the nodes as workers, and kubeadm then promotes them. All timeouts and Leases have Kubernetes'
+ * defaults.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -13,32 +14,47 @@ import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
 import { traefikFolder } from "../../../lab/programs.ts";
 import { NODES, addressOf, docker, kind } from "./docker.ts";
 
-/** An unused address that the certificates of the API servers include. */
+/**
+ * An unused IP address that tests can announce as a VIP for the API servers. Their certificates
+ * include it.
+ */
 export const API_SERVER_VIP = "172.20.255.100";
 
-/** kubeadm sets this label on control plane nodes, with an empty value. */
+/**
+ * The label that excludes a Node from load balancers. kubeadm sets it on control plane nodes, with
+ * an empty value.
+ */
 export const EXCLUSION_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-/** The directory on each node with the program `traefik`. Importing it would take ten seconds. */
+/**
+ * The directory with the program `traefik`, which is mounted into each node. Importing Traefik as
+ * an image would take ten seconds.
+ */
 export const TRAEFIK_FOLDER = "/opt/traefik";
 
 const [FIRST, ...OTHERS] = NODES;
 const AUDIT_FOLDER = "/var/log/audit";
 const USE_OWN_API_SERVER = "s|server: https://.*|server: https://127.0.0.1:6443|";
 
-/** What the control plane nodes of a kubeadm cluster share. */
+/** The certificates and keys that all control plane nodes of a kubeadm cluster share. */
 const SHARED_FILES = [
   ...["ca", "front-proxy-ca", "etcd/ca"].flatMap((name) => [`${name}.crt`, `${name}.key`]),
   "sa.key",
   "sa.pub",
 ].map((file) => `/etc/kubernetes/pki/${file}`);
 
-/** The file on this machine with the requests of Herald's namespace to a node's API server. */
+/**
+ * The path, on this machine, of the audit log of a node's API server. The log has only the requests
+ * of the ServiceAccounts in Herald's namespace.
+ */
 export function auditLog(folder: LabFolder, node: string): string {
   return join(folder.path, "audit", node, "audit.log");
 }
 
-/** Starts the nodes, with one control plane. Writes the administrator's kubeconfig. */
+/**
+ * Creates the kind cluster with one control plane node and two workers, and writes the
+ * administrator's kubeconfig.
+ */
 export async function createNodes(folder: LabFolder): Promise<void> {
   const config = join(folder.path, "kind.json");
   const nodes = NODES.map((node) => nodeConfig(folder, node));
@@ -56,7 +72,10 @@ export async function createNodes(folder: LabFolder): Promise<void> {
   );
 }
 
-/** Gives the other nodes a control plane. Their API servers answer some seconds later. */
+/**
+ * Turns the two workers into control plane nodes, and makes each kubelet and kube-proxy use its own
+ * node's API server.
+ */
 export async function promoteWorkers(): Promise<void> {
   await Promise.all(OTHERS.map(prepare));
   const phases = await shell(FIRST, "kubeadm join phase --help");
@@ -102,7 +121,10 @@ async function prepare(node: string): Promise<void> {
   await joinPhase(node, "control-plane-prepare kubeconfig");
 }
 
-/** kubeadm has already done this on the first node. */
+/**
+ * Waits for this node's API server, and points the node's kubelet to it. On the first node, kubeadm
+ * has already done that.
+ */
 function useOwnApiServer(node: string): Promise<string> {
   return shell(
     node,
@@ -142,8 +164,8 @@ function nodeConfig(folder: LabFolder, node: string): object {
 }
 
 /**
- * kube-proxy runs in nftables mode here, and in iptables mode in the lab. HERALD_KIND_PROXY changes
- * that.
+ * The configuration file for kind. kube-proxy runs in nftables mode, because the lab already tests
+ * iptables mode. `HERALD_KIND_PROXY` selects another mode.
  */
 function kindConfig(nodes: readonly object[]): object {
   return {
@@ -151,7 +173,8 @@ function kindConfig(nodes: readonly object[]): object {
     kind: "Cluster",
     networking: { ipFamily: "dual", kubeProxyMode: process.env["HERALD_KIND_PROXY"] ?? "nftables" },
     nodes,
-    // The config version that kind writes depends on the Kubernetes version.
+    // kind chooses the version of kubeadm's configuration by the Kubernetes version, so there is a
+    // patch for each.
     kubeadmConfigPatches: [
       kubeadmPatch("v1beta3", (flags) => flags),
       kubeadmPatch("v1beta4", (flags) =>
@@ -174,7 +197,8 @@ function kubeadmPatch(version: string, format: (flags: Record<string, string>) =
       }),
       extraVolumes: [{ name: "audit", hostPath: AUDIT_FOLDER, mountPath: AUDIT_FOLDER }],
     },
-    // All members share one disk, and the machine's page cache survives a node's power failure.
+    // etcd needn't call fsync, which is slow when all members share one disk. No data is lost,
+    // because the machine's page cache survives a node's power failure.
     etcd: { local: { extraArgs: format({ "unsafe-no-fsync": "true" }) } },
   });
 }

@@ -8,7 +8,10 @@ export const NAME = "herald-test";
 /** The nodes. All three run the control plane, although kind names two of them as workers. */
 export const NODES = [`${NAME}-control-plane`, `${NAME}-worker`, `${NAME}-worker2`] as const;
 
-/** Runs a program, and fails with its message. */
+/**
+ * Runs a program, and returns its output. If the program fails, it rejects with the program's error
+ * message.
+ */
 export const run = promisify(execFile);
 
 /** Runs docker, and returns its output. */
@@ -23,7 +26,10 @@ export async function kind(...argv: readonly string[]): Promise<void> {
   });
 }
 
-/** An address of a running container. Docker can give it another MAC at each start. */
+/**
+ * The IPv4 address or the MAC address of a running container. Docker can give a container another
+ * MAC address at each start.
+ */
 export async function addressOf(
   container: string,
   field: "IPAddress" | "MacAddress",

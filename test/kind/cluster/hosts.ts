@@ -7,10 +7,16 @@ import { CLIENT } from "../../../lab/lab.ts";
 import { LabUnavailable } from "../../../lab/programs.ts";
 import { NAME, NODES, addressOf, docker, run } from "./docker.ts";
 
-/** A second client. It forgets its neighbors, as if it had just arrived. */
+/**
+ * The name of a second client host. Tests flush its neighbor cache before each connection, so that
+ * it behaves like a host that has just joined the network.
+ */
 export const NEWCOMER = "newcomer";
 
-/** A client in another subnet. `CLIENT` is its router, and has Linux's default settings. */
+/**
+ * The name of a client host in another subnet. Its router is the host `CLIENT`, which has Linux's
+ * default settings.
+ */
 export const REMOTE = "remote";
 const REMOTE_NETWORK = {
   subnet: "172.21.0.0/24",
@@ -18,15 +24,21 @@ const REMOTE_NETWORK = {
   host: "172.21.0.2",
 } as const;
 
-/** Docker's network has the same addresses as the lab. */
+/** The subnets of Docker's network. They are the same as in the lab. */
 const SUBNETS = ["172.20.0.0/16", "fd00:20::/64"] as const;
 /** The containers outside the cluster, with the last part of their addresses. */
 const CLIENTS = { [CLIENT]: 100, [NEWCOMER]: 101 } as const;
-/** Docker's own host has the bridge, and runs the administrator's commands. */
+/**
+ * The lab's host names that mean Docker's own host here: it has the bridge, and runs the
+ * administrator's commands.
+ */
 const DOCKER_HOST = ["switch", "control"] as const;
 const HOSTS: readonly string[] = [...DOCKER_HOST, ...Object.keys(CLIENTS), ...NODES];
 
-/** The containers of the cluster, as hosts that can fail. */
+/**
+ * The containers of the kind cluster and of its clients, with the lab's interface for running
+ * programs on hosts and for turning nodes off and on.
+ */
 export class KindHosts extends Cluster {
   constructor(folder: LabFolder) {
     super(folder, { name: "kind", nodeCount: NODES.length });
@@ -46,7 +58,7 @@ export class KindHosts extends Cluster {
 
   /** Starts the clients, and lets programs of this machine run in the network of each host. */
   async connect(): Promise<void> {
-    // The image of the nodes is there already.
+    // The clients use the nodes' image, so that no other image has to be pulled.
     const image = (await docker("inspect", "--format", "{{.Image}}", NODES[0])).trim();
     for (const [host, number] of Object.entries(CLIENTS)) {
       await docker(
@@ -106,13 +118,19 @@ export class KindHosts extends Cluster {
     return address;
   }
 
-  /** Points the administrator's kubeconfig to the next node, if it points to this one. */
+  /**
+   * Points the administrator's kubeconfig to the API server of the next node, if it uses the one on
+   * this node.
+   */
   avoid(node: string): void {
     if (!readFileSync(this.folder.kubeconfig, "utf8").includes(this.#server(node))) return;
     this.#useApiServer(NODES[indexOf(node) + 1] ?? NODES[0]);
   }
 
-  /** First the network, so that no message leaves. */
+  /**
+   * Turns a node off. Its link goes down first, so that the dying processes can't send any more
+   * packets.
+   */
   override async powerOff(node: string): Promise<void> {
     this.avoid(node);
     await run("ip", ["-n", this.namespace(node), "link", "set", "eth0", "down"]);
@@ -122,7 +140,8 @@ export class KindHosts extends Cluster {
   override async restore(node: string): Promise<void> {
     await docker("start", node);
     await this.#attach(node);
-    // Newer versions of Docker give the node another MAC, which real hardware wouldn't.
+    // Newer versions of Docker give a restarted node another MAC address, unlike real hardware. So
+    // all hosts must forget the old one.
     for (const host of HOSTS) {
       const flush = ["-n", this.namespace(host), "neighbor", "flush", "to", this.address(node)];
       await run("ip", flush);

@@ -25,10 +25,16 @@ import { app, deployment, service } from "../walkthrough/manifests.ts";
 
 const CONFIGURATION =
   pool("main", ["172.20.250.10-172.20.250.60"]) + advertisement("all") + "---\n";
-/** Duration of the outage: longer than the time for which a controller stays active. */
+/**
+ * The duration of the API server's outage. It's long enough that the active controller loses its
+ * Lease.
+ */
 const OUTAGE_MS = 31_000;
 const STALL_MS = 5_000;
-/** In a line of tcpdump: the sender, the receiver, the flags, and the bytes of data. */
+/**
+ * Matches a TCP segment in tcpdump's output, and captures the sender, the receiver, the flags, and
+ * the length of the data.
+ */
 const TCP_SEGMENT = / (\S+) > (\S+): Flags \[(\S+)\].* length (\d+)$/;
 
 const auditFolder = mkdtempSync(join(tmpdir(), "herald-audit-"));
@@ -140,7 +146,7 @@ describeOnLab(
       const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
       await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
       const creation = createOneByOne(lab(), names);
-      // If this test fails earlier, nothing else handles an error here.
+      // Prevents an unhandled rejection if the test fails before it awaits the creation.
       creation.catch(() => undefined);
       await eventually(async () => assert.ok((await addressesOfAll(lab())).size >= 5), {
         ...WITHIN,
@@ -182,7 +188,8 @@ describeOnLab(
       const before = await addressesOfAll(lab());
       const restore = lab().backUpEtcd();
 
-      // The versions must not catch up during this test.
+      // Advance etcd's revision far enough that the restored etcd doesn't reach the same
+      // resourceVersions again during this test.
       await lab().kubectl(["create", "--filename", "-"], { input: configMaps(500) });
       await create("lost");
       const lost = await expectAddress(lab(), "lost");
@@ -228,7 +235,10 @@ function configMaps(count: number): string {
   return JSON.stringify({ apiVersion: "v1", kind: "List", items });
 }
 
-/** The same node answered all the time. */
+/**
+ * Asserts that only this MAC address answered ARP for the Service throughout the outage, without a
+ * long gap.
+ */
 function expectSteady(seen: AnswersSeen | undefined, mac: string, name: string): void {
   assert.ok(seen !== undefined);
   const told =
@@ -236,13 +246,13 @@ function expectSteady(seen: AnswersSeen | undefined, mac: string, name: string):
     `longest gap ${seen.longestGapMs.toFixed(0)} ms`;
   console.log(told);
   assert.deepEqual(seen.macs, [mac], `not ${mac} alone: ${told}`);
-  // The client should send ten requests a second. On a busy machine, it sends fewer while an API
-  // server starts.
+  // The client should send ten requests a second. Only two are required, because it sends fewer on
+  // a busy machine while an API server starts.
   assert.ok(seen.answers > (OUTAGE_MS / 1000) * 2, told);
   assert.ok(seen.longestGapMs < 2000, told);
 }
 
-/** Every ServiceL2Status by its Service; several of one Service make a list. */
+/** The ServiceL2Status objects of each Service, each as "NAME NODE", by the Service's name. */
 async function statusesByService(lab: Lab): Promise<Map<string, string[]>> {
   const found = new Map<string, string[]>();
   for (const { metadata, status } of await l2StatusesOf(lab)) {

@@ -13,13 +13,19 @@ import { app } from "../walkthrough/manifests.ts";
 import { patch, sessions } from "./resources.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters, withoutHoldTime } from "./routers.ts";
 
-/** Well below the hold time: it lets routers use a dead node for at least 60 seconds. */
+/**
+ * The timeout for a router to drop a dead node. Only BFD is this fast: with BGP's hold time alone,
+ * a router would use the node for at least 60 seconds.
+ */
 const BEFORE_HOLD_TIME = { timeoutMs: 30_000 };
 const SERVICE = "192.168.10.0";
-/** FRR keeps the BFD session of a static neighbor, and 10.3 refuses BGP while that is down. */
+/**
+ * FRR configuration that makes node3 a static neighbor. That case differs: FRR keeps the BFD
+ * session of a static neighbor, and FRR 10.3 refuses BGP while that session is down.
+ */
 const STATIC_NODE3 = "router bgp 64513\n neighbor 172.20.0.13 peer-group nodes\nexit\n";
 const NODE_ADDRESSES = ["172.20.0.11", "172.20.0.12", "172.20.0.13"];
-/** Makes the main thread of a speaker unresponsive for 4 of 5 seconds. */
+/** A Node.js option that blocks a speaker's main thread for 4 of every 5 seconds. */
 const BUSY_MAIN_THREAD = `--import=data:text/javascript,${encodeURIComponent(`
   import { isMainThread } from "node:worker_threads";
   if (isMainThread) {
@@ -67,7 +73,8 @@ describe.skipIf(reason !== undefined)(
               withoutHoldTime(fileOfGuide("bgp.yaml")),
               withoutHoldTime(fileOfGuide("bfd.yaml")),
               JSON.stringify(second),
-              // On the node that keeps its power: without a ready pod, no node has a route.
+              // The pod runs on node1, which never loses power here. Without a ready pod, no node
+              // would advertise a route.
               app({ name: "web", replicas: 1, nodeName: "node1" }),
             ].join("\n---\n"),
           );
@@ -88,7 +95,8 @@ describe.skipIf(reason !== undefined)(
             { ...WITHIN, what: "the new interval" },
           );
           const before = await frrSession("peers counters");
-          // 20 packets take longer than 5 seconds.
+          // Wait for 20 packets. They take longer than the main thread's cycle of 5 seconds, so the
+          // thread is blocked meanwhile.
           await eventually(
             async () =>
               assert.ok(
@@ -130,7 +138,8 @@ describe.skipIf(reason !== undefined)(
                 (await sessions(lab())).map(({ bfdStatus }) => bfdStatus),
                 Array.from({ length: 6 }, () => "Up"),
               );
-              // The BGPSessionStates can be from before a power loss.
+              // Also ask the routers, because a BGPSessionState can be left from before a power
+              // loss.
               assert.equal((await frr.show("bfd peers brief")).match(/ up\b/g)?.length, 3);
               assert.equal((await bird.show("bfd sessions")).match(/ Up /g)?.length, 3);
             },

@@ -30,9 +30,15 @@ const WITHIN = { timeoutMs: 90_000 };
 const NODE_ADDRESSES = ["172.20.0.11", "172.20.0.12", "172.20.0.13"];
 const SERVICE = "192.168.10.0";
 const MOVES = 3;
-/** Crashes and replacements of speakers take turns. */
+/**
+ * The number of speaker restarts in the test of graceful restart. Crashes alternate with
+ * replacements of the pod.
+ */
 const RESTARTS = 4;
-/** Enough sockets to use every node. */
+/**
+ * The number of the client's UDP sockets. The router hashes each to one node, and this many are
+ * enough to use every node.
+ */
 const SOCKETS = 25;
 const LOAD = { ...FREQUENT_PROBES, udpSockets: SOCKETS };
 
@@ -71,7 +77,8 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         await lab().apply(
           `${fileOfGuide("bgp.yaml")}---\n${app({ name: "web", replicas: 3, udp: true })}`,
         );
-        // Otherwise, Linux sends everything from one address over the same node.
+        // Include the ports in the ECMP hash. By default, Linux routes all traffic between two
+        // addresses to the same node.
         const { code, stderr } = await lab().exec(CLIENT, [
           "sysctl",
           "-w",
@@ -134,7 +141,8 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         await expectAnswer(CLIENT);
         const traffic = await Traffic.served(lab(), { ...LOAD, addresses: [SERVICE] });
         const before = await sessions(lab());
-        // No router answers on this interface, only other nodes.
+        // Add a peer whose session must fail: eth0 has only other nodes, and no router that sends
+        // router advertisements.
         await lab().apply(
           JSON.stringify({
             apiVersion: "metallb.io/v1beta2",
@@ -166,7 +174,8 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         });
         assert.equal((await traffic.stop()).udpLost.length, 0);
 
-        // This needs other sessions.
+        // Graceful restart and the hold time are negotiated when a session opens, so this change
+        // restarts the sessions.
         await patch(lab(), "bgppeer/router", {
           spec: { enableGracefulRestart: true, holdTime: "60s" },
         });
@@ -183,7 +192,8 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
       });
 
       test("externalTrafficPolicy Local: moves of a pod lose no request", async () => {
-        // All nodes announce the aggregate, because of the other Service.
+        // With aggregation, all nodes announce the /24, because the Service `web` is in it. The
+        // Local Service must still be routed only to the node with its pod.
         await patch(lab(), "bgpadvertisement/routed", { spec: { aggregationLength: 24 } });
         await lab().apply(
           app({
@@ -274,8 +284,8 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         }
         const results = await traffic.stop();
         console.log(`${RESTARTS} restarts of speakers: ${String(results)}`);
-        // The NAT of the nodes loses about one of 100 short connections in such a long run, also
-        // without Herald.
+        // Only UDP is checked. In such a long run, the nodes' NAT loses about one in 100 short TCP
+        // connections, also without Herald.
         assert.equal(results.udpLost.length, 0);
       });
 
@@ -315,7 +325,8 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             ...WITHIN,
             what: "Prometheus knows the controller",
           });
-          // Its address is assigned while Prometheus watches.
+          // Create the Service `second` anew, so that Prometheus sees the assignment of its
+          // address.
           await lab().kubectl([
             "delete",
             "service",
@@ -385,7 +396,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
 
       const noBrowser = whyNoBrowser();
       test.skipIf(noBrowser !== undefined)(
-        withSkipReason("the live page shows a power cut without a reload", noBrowser),
+        withSkipReason("the live page shows a power loss without a reload", noBrowser),
         async ({ onTestFailed }) => {
           await applyEverything();
           const page = await LivePage.open(lab());
@@ -439,7 +450,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         },
       );
 
-      /** Layer 2 for all addresses, and a router with the wrong ASN and BFD. */
+      /**
+       * Applies resources that give every panel some data: an L2Advertisement for all pools, BFD,
+       * and a BGPPeer with the wrong ASN.
+       */
       async function applyEverything(): Promise<void> {
         const layer2 = {
           apiVersion: "metallb.io/v1beta1",
@@ -460,7 +474,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         );
       }
 
-      /** If the route doesn't come, the error contains what the routers and the speakers report. */
+      /**
+       * Waits until the router's route to the Service has exactly these next hops. After a timeout,
+       * the error includes what the routers and the speakers report.
+       */
       async function expectNextHops(
         router: string,
         expected: readonly string[],
@@ -489,7 +506,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         }
       }
 
-      /** A node can have the route a moment before its kube-proxy knows the address. */
+      /**
+       * Waits until this host gets an HTTP answer from the Service. It retries, because a node can
+       * advertise the route a moment before its kube-proxy knows the VIP.
+       */
       async function expectAnswer(host: string): Promise<void> {
         await eventually(
           async () => assert.match((await lab().curl(host, `http://${SERVICE}`)).pod, /^web-/),

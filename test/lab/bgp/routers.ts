@@ -20,10 +20,13 @@ export function whyNoRouters(): string | undefined {
     : `needs ${missing.join(" and ")}: run 'scripts/setup all'`;
 }
 
-/** What differs between the guide "Configure BGP" and the lab. */
+/** Maps the addresses in the guide "Configure BGP" to those of the lab. */
 const IN_LAB = { "192.168.1.0/24": "172.20.0.0/16", "192.168.1.1": "172.20.0.100" };
 
-/** A file of the guide "Configure BGP", for the lab. */
+/**
+ * Returns the code block with this file name from the guide "Configure BGP", with the lab's
+ * addresses in place of the guide's.
+ */
 export function fileOfGuide(title: string): string {
   const text = pageBlocks(
     readFileSync(join(CHECKOUT, "docs/guides/configure-bgp.md"), "utf8"),
@@ -32,7 +35,7 @@ export function fileOfGuide(title: string): string {
   return Object.entries(IN_LAB).reduce((all, [word, inLab]) => all.replaceAll(word, inLab), text);
 }
 
-/** A file of the guide without its `holdTime`, so that the default of 90 s applies. */
+/** Removes `holdTime` from a BGPPeer's manifest, so that the default of 90 s applies. */
 export function withoutHoldTime(manifest: string): string {
   return manifest.replace(/^ *holdTime:.*\n/m, "");
 }
@@ -51,7 +54,10 @@ export async function nextHops(lab: Lab, host: string, address: string): Promise
   );
 }
 
-/** FRR, with its daemons for BGP, BFD, and the kernel's routes. */
+/**
+ * Runs the routing suite FRR on a host of the lab, with its daemons for BGP, BFD, and the kernel's
+ * routes.
+ */
 export class Frr {
   readonly #lab: Lab;
   readonly #host: string;
@@ -73,11 +79,12 @@ export class Frr {
     writeFileSync(join("/etc/frr", this.#name, "vtysh.conf"), "");
     execFileSync("chown", ["-R", "frr:frr", ...folders]);
     for (const daemon of FRR_DAEMONS) await this.#startDaemon(daemon);
-    // Loaded by vtysh, because each daemon rejects the lines meant for the others.
+    // vtysh loads the configuration, because each daemon would reject the lines that are meant for
+    // the other daemons.
     await this.#vtysh(["-f", file]);
   }
 
-  /** The output of a command of vtysh. */
+  /** Runs `show COMMAND` in FRR's shell vtysh, and returns the output. */
   show(command: string): Promise<string> {
     return this.run(`show ${command}`);
   }
@@ -88,7 +95,7 @@ export class Frr {
   }
 
   async stop(): Promise<void> {
-    // All at once, as FRR's own script does.
+    // Stop all daemons at once, as FRR's own init script does.
     await Promise.all(
       FRR_DAEMONS.map((daemon) => stopByPidFile(join("/var/run/frr", this.#name, `${daemon}.pid`))),
     );
@@ -99,7 +106,8 @@ export class Frr {
 
   async #startDaemon(daemon: string): Promise<void> {
     const log = join(this.#lab.logFolder, `frr-${daemon}.log`);
-    // The daemons of FRR 10 keep their output open in the background, so a pipe would never end.
+    // The output goes to a file. The daemons of FRR 10 keep their output open in the background, so
+    // reading it from a pipe would never end.
     const output = join(this.#lab.logFolder, `frr-${daemon}-output.log`);
     const redirect = ["sh", "-c", 'exec "$@" >"$0" 2>&1', output];
     const options = ["-N", this.#name, "-d", "-A", "127.0.0.1", "--log", `file:${log}`];
@@ -122,12 +130,13 @@ export class Frr {
   }
 }
 
+/** Runs the routing daemon BIRD on a host of the lab. */
 export class Bird {
   readonly #lab: Lab;
   readonly #host: string;
   readonly #base: string;
 
-  /** @param name distinguishes several ones on the same host. */
+  /** @param name distinguishes the files of several BIRD daemons on the same host. */
   constructor(lab: Lab, host: string, name = host) {
     this.#lab = lab;
     this.#host = host;
@@ -148,7 +157,7 @@ export class Bird {
     if (code !== 0) throw new Error(`bird didn't start: ${stderr}`);
   }
 
-  /** The output of a command of birdc. */
+  /** Runs `show COMMAND` in BIRD's shell birdc, and returns the output. */
   show(command: string): Promise<string> {
     return this.run(`show ${command}`);
   }
@@ -181,7 +190,8 @@ export class Bird {
 async function stopByPidFile(file: string): Promise<void> {
   if (!existsSync(file)) return;
   const pid = Number(readFileSync(file, "utf8"));
-  // A zombie has no executable, and can stay for seconds.
+  // Check the executable rather than the pid: an exited process can stay a zombie for seconds, and
+  // a zombie has no executable.
   const isRunning = (): boolean => existsSync(`/proc/${pid}/exe`);
   if (!isRunning()) return;
   process.kill(pid, "SIGTERM");

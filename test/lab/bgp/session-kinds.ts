@@ -1,4 +1,7 @@
-/** BGP sessions of each kind with one router: password, IPv6, internal, and without an address. */
+/**
+ * Tests each kind of BGP session with one FRR router: with a password, over IPv6, iBGP, and
+ * unnumbered.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, onTestFinished, test } from "vitest";
@@ -33,10 +36,16 @@ const ROUTER = `router bgp 64513
 exit
 `;
 
-/** Not part of ROUTER, because FRR 10.3 would refuse the node until its BGPPeer has a profile. */
+/**
+ * FRR commands that turn on BFD for node3's iBGP session. They aren't part of `ROUTER`, because FRR
+ * 10.3 would refuse the node until its BGPPeer has a BFDProfile.
+ */
 const INTERNAL_BFD = ["router bgp 64513", "neighbor 172.20.0.13 bfd"];
 
-/** BIRD sends its multihop BFD packets with a TTL of 64. */
+/**
+ * BIRD's configuration for a multihop session with BFD. BIRD sends its multihop BFD packets with a
+ * TTL of 64, which the speaker must accept.
+ */
 const MULTIHOP_ROUTER = `protocol device {}
 protocol bfd {}
 protocol bgp {
@@ -85,7 +94,7 @@ const PASSWORD = {
   metadata: { name: "password", namespace: "metallb-system" },
   stringData: { username: "unused", password: "s3cret" },
 };
-/** Long enough that a busy machine doesn't look like a failure. */
+/** A BFDProfile with intervals so long that a busy machine doesn't look like a failure. */
 const CALM = {
   apiVersion: "metallb.io/v1beta1",
   kind: "BFDProfile",
@@ -107,7 +116,10 @@ interface Path {
   readonly largeCommunity?: { readonly string: string };
 }
 
-/** Declares the tests. They leave the lab as they found it. */
+/**
+ * Declares the tests of each kind of BGP session, in the caller's lab. They leave the lab as they
+ * found it.
+ */
 export function testSessionKinds(lab: () => Lab): void {
   let frr: Frr;
 
@@ -118,7 +130,8 @@ export function testSessionKinds(lab: () => Lab): void {
       `-n ${router} link add cable type veth peer name cable netns ${node}`,
       `-n ${router} link set cable up`,
       `-n ${node} link set cable up`,
-      // As OVN-Kubernetes does. The kernel lists the newest address first.
+      // Give node3 a second IPv6 address, as OVN-Kubernetes does. The kernel lists this newest
+      // address first, but it must not become the next hop.
       `-n ${lab().namespace("node3")} address add fd69::2/112 dev eth0`,
     ]) {
       execFileSync("ip", command.split(" "));
@@ -226,12 +239,14 @@ export function testSessionKinds(lab: () => Lab): void {
   });
 
   test("the session state reports a router too far away for its TTL security", async () => {
-    // As if there were routers in between. The new router ID makes the node connect again.
+    // Lower the TTL of node1's BGP packets, as routers on the path would. Changing the router ID
+    // then makes the node connect again.
     for (const command of [
       "add table ip distance",
       "add chain ip distance out { type filter hook output priority mangle; }",
       "add rule ip distance out tcp dport 179 ip ttl set 64",
-      // FRR checks the TTL only once it has accepted the connection, and then sends its OPEN.
+      // FRR checks the TTL only after it has accepted the connection, and then sends its OPEN. So
+      // drop the node's data until then.
       "add rule ip distance out tcp dport 179 tcp flags psh ct reply packets < 2 drop",
     ]) {
       await nft(command);
@@ -319,7 +334,8 @@ export function testSessionKinds(lab: () => Lab): void {
         await frr.show("bgp neighbors 172.20.0.13"),
         /= Established[^]*Hold time is 12\b/,
       );
-      // The last columns are the interval and the detection time.
+      // The last two columns of BIRD's table are the transmit interval and the detection time, in
+      // seconds.
       assert.match(await bird.show("bfd sessions"), / Up .* 0\.800 +2\.800/);
       assert.match(await bird.show("protocols all"), /Hold timer: .*\/12$/m);
       assert.match(await frr.show(`bgp ipv4 unicast ${IPV4}/32`), /from 172\.20\.0\.13/);

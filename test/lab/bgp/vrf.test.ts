@@ -1,4 +1,4 @@
-/** A node with one router in a VRF, and one outside of it. */
+/** Tests a node that has one BGP session inside a VRF, and one outside of it. */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
@@ -11,7 +11,10 @@ import { app } from "../walkthrough/manifests.ts";
 import { Frr, nextHops } from "./routers.ts";
 
 const SERVICE = "192.168.10.1";
-/** One FRR is both routers. */
+/**
+ * The addresses of the session in the VRF `red`. `PLAIN` has those of the session outside the VRF.
+ * One FRR is the router for both.
+ */
 const RED = { router: "10.99.0.1", node: "10.99.0.2" };
 const PLAIN = { router: "172.20.0.100", node: "172.20.0.11" };
 const CONFIGURATION = `router bgp 64513

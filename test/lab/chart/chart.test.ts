@@ -29,7 +29,8 @@ if (whyNoLab() === undefined) vi.stubEnv("KUBEBUILDER_ASSETS", oldestKubernetesF
 const OPTIONS = {
   name: "chart",
   nodes: 3,
-  // Kubernetes itself must not be the first to take the pod of a dead node out of its Service.
+  // A long grace period, so that Herald, and not Kubernetes, takes the pod of a dead node out of
+  // its Service.
   nodeGraceSeconds: 600,
   herald: false,
   prepare: async (lab: Lab) => {
@@ -50,7 +51,8 @@ describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
     expect(await lab().kubectl(["get", "validatingadmissionpolicies", "-o", warnings])).toBe("");
     await until("no error from doctor", async () => assert.doesNotMatch(await doctor(), /^ERROR/m));
 
-    // The controller's token can write no other pool, and delete none.
+    // The controller's token may write only the pool from `layer2Addresses`, and may delete no
+    // pool.
     const asController = (args: readonly string[], input = ""): Promise<string> => {
       const user = `--as=system:serviceaccount:${HERALD_NAMESPACE}:herald-controller`;
       return lab().kubectl([...args, HERE, user], { input });
@@ -149,7 +151,11 @@ describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
     await expectServed();
   });
 
-  /** With this policy, the controller can write nothing until its own webhooks answer. */
+  /**
+   * The Helm values for a release with these address ranges. They set the webhooks' failure policy
+   * to Fail, which is the harder case: the controller can't write its pool until its own webhooks
+   * answer.
+   */
   function valuesWith(layer2Addresses: readonly string[]): object {
     return { ...labValues(lab()), layer2Addresses, crds: { validationFailurePolicy: "Fail" } };
   }
@@ -161,7 +167,10 @@ describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
     await waitForRelease((each) => lab().kubectl(each));
   }
 
-  /** Fails on a warning too, such as one about a deprecated API or an unknown field. */
+  /**
+   * Runs Helm. It also fails if Helm prints a warning, such as one about a deprecated API or an
+   * unknown field.
+   */
   async function helm(
     args: readonly string[],
     program = programPath("helm"),
@@ -185,7 +194,7 @@ describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
     return stdout.replaceAll(/\n +/g, " ");
   }
 
-  /** Returns the node that answers ARP. */
+  /** Waits until the Service `web` has its VIP and answers the client. Returns the VIP's leader. */
   async function expectServed(): Promise<string> {
     await expectAddress(lab(), "web", VIP);
     const leader = await answeringLeader(lab(), "web", VIP);
@@ -212,7 +221,10 @@ function until<T>(what: string, check: () => Promise<T>): Promise<T> {
   return eventually(check, { ...WITHIN, intervalMs: 1_000, what });
 }
 
-/** kubectl 1.30 reads JSON with a separator only if it begins like YAML. */
+/**
+ * A pool's manifest that starts with `---`. kubectl 1.30 accepts JSON followed by a document
+ * separator only if the input begins like YAML.
+ */
 function yamlPool(name: string, ranges: readonly string[]): string {
   return `---\n${pool(name, ranges)}`;
 }

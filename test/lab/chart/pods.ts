@@ -14,7 +14,10 @@ shift
 exec "$NODE" "$DIST/$program" "$@"
 `;
 
-/** The command and the environment of a pod. Also writes the files that they name. */
+/**
+ * Returns the command and the environment with which a pod of the chart runs in the lab, without
+ * Herald's image. It also writes the files that they refer to.
+ */
 export function entryPoint(lab: Lab): { command: string[]; env: Record<string, string> } {
   const folder = labFolder(lab.name).path;
   const path = join(folder, "entry-point");
@@ -27,13 +30,14 @@ export function entryPoint(lab: Lab): { command: string[]; env: Record<string, s
   return { command: ["bash", path], env };
 }
 
-/** The Helm values that the lab needs. */
+/** The Helm values that let the chart's pods run in the lab. */
 export function labValues(lab: Lab): object {
   const entry = entryPoint(lab);
   const valuesWith = (args: readonly string[]): object => {
     const overrides = lab.nodes.map((node) => [node, { ...entry, args }]);
     return {
-      // The lab then probes the port of the last flag.
+      // Without a readiness probe in the pod, the lab probes the health port that the program's
+      // flags name.
       readinessProbe: { enabled: false },
       podAnnotations: { [OVERRIDES_ANNOTATION]: JSON.stringify(Object.fromEntries(overrides)) },
     };

@@ -1,4 +1,7 @@
-/** Counts Herald's writes in the API server's audit log, and new connections in its firewall. */
+/**
+ * Measures how much Herald asks of the lab's API server, so that a test can check that Herald
+ * becomes idle after a fault.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -16,8 +19,9 @@ interface AuditEvent {
 }
 
 /**
- * Counts TLS handshakes by the first bytes of a ClientHello. SYNs would count each retransmission.
- * Programs on the host `control` itself, such as kubectl, don't connect through eth0.
+ * An nftables table that counts the TLS handshakes with the API server, by the first bytes of a
+ * ClientHello. Counting SYNs would also count each retransmission. Programs on the API server's own
+ * host, such as kubectl, aren't counted, because they don't connect through eth0.
  */
 const COUNTER = `table inet checker {
   counter connections {}
@@ -27,7 +31,10 @@ const COUNTER = `table inet checker {
   }
 }`;
 
-/** The flags that the API server of a lab with this name needs for the checker. */
+/**
+ * The flags that make the API server of the lab with this name write the audit log that
+ * `ApiTraffic` reads.
+ */
 export function auditArgs(labName: string): string[] {
   return [
     `--audit-policy-file=${join(import.meta.dirname, "audit-policy.yaml")}`,
@@ -35,6 +42,10 @@ export function auditArgs(labName: string): string[] {
   ];
 }
 
+/**
+ * Counts Herald's writes in the API server's audit log, and the new connections to the API server
+ * with an nftables counter on its host.
+ */
 export class ApiTraffic {
   readonly #lab: Lab;
   /** The total number of connections at each `read` since `reset`. Times are Unix ms. */
@@ -44,21 +55,24 @@ export class ApiTraffic {
     this.#lab = lab;
   }
 
-  /** Call it once for each lab. */
+  /** Installs the connection counter. Call it only once for each lab. */
   static async start(lab: Lab): Promise<ApiTraffic> {
     await nft(lab, COUNTER);
     return new ApiTraffic(lab);
   }
 
-  /** Forgets the past. */
+  /** Starts a new measurement: empties the audit log, and forgets the earlier connection counts. */
   async reset(): Promise<void> {
-    // The API server appends to the file.
+    // Truncating the log while it's open is safe, because the API server only appends to it.
     truncateSync(auditLogOf(this.#lab.name));
     this.#totals = [];
     await this.read();
   }
 
-  /** The traffic of about the last `QUIET_MS`. Undefined until that long after `reset`. */
+  /**
+   * Returns the writes and the new connections of about the last `QUIET_MS`. Returns undefined if
+   * less time than that has passed since `reset`.
+   */
   async read(): Promise<RecentApiTraffic | undefined> {
     const counter = await nft(this.#lab, "list counter inet checker connections");
     const now = { atMs: Date.now(), total: Number(/packets (\d+)/.exec(counter)?.[1]) };

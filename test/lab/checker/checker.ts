@@ -1,6 +1,7 @@
 /**
- * Checks that Herald's word about each Service is what a client sees, and that Herald becomes
- * quiet. The lab's API server needs `auditArgs`. docs/contributing/lab.md has the rules.
+ * Checks that the state which Herald reports for each Service matches what a client sees, and that
+ * Herald stops writing to the API server once it has reacted to a fault. docs/contributing/lab.md
+ * has the rules.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -18,18 +19,25 @@ import {
   type ReportedState,
 } from "./checks.ts";
 
-/** Herald promises that a finding is gone within this time after its cause. */
+/**
+ * The time that Herald gets to stop reporting a problem after its cause has ended. Herald promises
+ * one minute.
+ */
 const GONE_MS = 60_000;
-/** Time for Herald to notice a fault, to say so, and to become quiet. */
+/** The time for Herald to notice a fault, report it, and stop writing to the API server. */
 const SETTLE_MS = 90_000;
 const INTERVAL_MS = 700;
 
-/** What to expect, and where the client is. */
+/** What a check expects Herald to report, and from which host it connects to the Services. */
 export interface CheckOptions extends ExpectedState {
   /** The host of the client, if it isn't the nodes' gateway. */
   readonly client?: string | undefined;
 }
 
+/**
+ * Compares Herald's reports (Service conditions, the kubectl plugin, and the live map) with real
+ * connections of a client in a lab. The lab's API server must run with the flags of `auditArgs`.
+ */
 export class Checker {
   readonly #lab: Lab;
   readonly #stateReader: ClientProgram<ReportedState>;
@@ -41,7 +49,7 @@ export class Checker {
     this.#traffic = traffic;
   }
 
-  /** Call it once for each lab, in which Herald is running. */
+  /** Starts the checker for a lab in which Herald is running. Call it only once for each lab. */
   static async start(lab: Lab): Promise<Checker> {
     const reader = await ClientProgram.start<ReportedState>(
       lab,
@@ -57,10 +65,11 @@ export class Checker {
   }
 
   /**
-   * While a fault lasts: waits until Herald's word is right, and Herald is quiet. It first asks for
-   * new connection tests, because the next regular ones can be a minute away.
+   * Waits, while a fault lasts, until Herald's reported state is right and Herald has stopped
+   * writing to the API server. It first asks Herald for new connection tests, because the next
+   * regular ones can be a minute away.
    *
-   * @throws Error with all that is still wrong after the timeout
+   * @throws Error with everything that is still wrong after the timeout
    */
   async expectSettled(check: CheckOptions): Promise<ReportedState> {
     await this.#stateReader.ask(true);
@@ -73,9 +82,11 @@ export class Checker {
   }
 
   /**
-   * After a fault: waits until Herald's word is right again. Herald gets no help to notice.
+   * Waits, after a fault has ended, until Herald's reported state is right again. Unlike
+   * `expectSettled`, it doesn't ask for new connection tests, so Herald must notice the recovery by
+   * itself.
    *
-   * @throws Error with all that is still wrong after a minute
+   * @throws Error with everything that is still wrong after a minute
    */
   expectRecovered(check: CheckOptions): Promise<ReportedState> {
     return this.#until(check, { timeoutMs: GONE_MS, what: "the findings to end" }, async () => []);
@@ -92,7 +103,8 @@ export class Checker {
     const deadline = performance.now() + wait.timeoutMs;
     const checkOnce = async (): Promise<ReportedState> => {
       const busy = await checkQuiet();
-      // Reading the word costs more, so it waits for the quiet, or for the last attempt.
+      // Reading the reported state costs more CPU time than counting API requests. So it's skipped
+      // while Herald still writes, except in the last attempt.
       assert.ok(busy.length === 0 || performance.now() > deadline, busy.join("\n"));
 
       const reported = await this.#stateReader.ask(false);

@@ -15,7 +15,7 @@ const REACHABLE = { status: "True", reason: "Reachable" };
 const ANNOUNCED = { status: "True", reason: "Announced" };
 const REFUSED = { status: "False", reason: "ConnectionRefused" };
 
-/** The word of all sources, if they agree. */
+/** A Service with this condition, for which `doctor` and the live map give the same report. */
 function says(report: SourceReport, condition: ReportedService["condition"]): ReportedService {
   return {
     service: "default/web",
@@ -36,7 +36,7 @@ function problemsOf(
   return checkReportedState({ services: [reported], findings: [] }, results, expected).join("\n");
 }
 
-describe("the word about a Service", () => {
+describe("the reported state of a Service", () => {
   const healthy = says(WORKS, REACHABLE);
   const down = says(DOWN, REFUSED);
   const untested = says({ state: "untested", health: "notTested" }, ANNOUNCED);
@@ -96,7 +96,7 @@ describe("a warning NodeDown about node1", () => {
     [{}, 1],
     [{ tolerated: ["error NodeDown", "NodeDown node2"] }, 1],
     [{ findings: ["NodeDown", "NoSpeaker"] }, 1],
-  ])("against %j has %i faults", (expected, count) => {
+  ])("against %j has %i problems", (expected, count) => {
     expect(checkReportedState(reported, new Map(), expected)).toHaveLength(count);
   });
 });

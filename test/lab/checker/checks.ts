@@ -1,34 +1,48 @@
-/** Compares what Herald says with what a client sees. Pure: `checker.ts` collects the evidence. */
+/**
+ * Compares the state that Herald reports with what a client sees. These functions are pure:
+ * `checker.ts` collects their input in a lab.
+ */
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 
-/** What one command or the page says about a Service. */
+/**
+ * What one source, which is a command of the kubectl plugin or the live map, reports about whether
+ * a Service works.
+ */
 export type SourceReport = Pick<ServiceReport, "state" | "health">;
 
-/** All that Herald says about one Service. */
+/** Everything that Herald reports about one Service. */
 export interface ReportedService {
-  /** "namespace/name". */
+  /** The Service, as "namespace/name". */
   readonly service: string;
-  /** Each TCP and UDP port on each of its IP addresses. */
+  /** Each TCP and UDP port of the Service, on each of its IP addresses. */
   readonly targets: readonly ProbeTarget[];
   /** The condition metallb.io/Announced. */
   readonly condition?: { readonly status: string; readonly reason: string } | undefined;
-  /** By source, such as "doctor". Null if the source leaves the Service out. */
+  /**
+   * The report of each source, such as "doctor" or "page". Null if that source doesn't list the
+   * Service.
+   */
   readonly reports: Readonly<Record<string, SourceReport | null>>;
   readonly isGreenOnPage: boolean;
+  /** Whether Herald says that it still waits for the result of the Service's connection test. */
   readonly awaitsTest: boolean;
 }
 
+/** One port on one IP address of a Service, to which the client tries to connect. */
 export interface ProbeTarget {
   readonly host: string;
   readonly port: number;
   readonly protocol: "TCP" | "UDP";
 }
 
-/** All that Herald says at one moment. */
+/**
+ * Everything that Herald reports at one moment: the state of each Service, and the problems that it
+ * has found.
+ */
 export interface ReportedState {
   readonly services: readonly ReportedService[];
-  /** The findings of `doctor`. */
+  /** The problems that `kubectl herald doctor` lists. */
   readonly findings: readonly Problem[];
 }
 
@@ -36,19 +50,28 @@ export interface ReportedState {
 export type ServedShare = "all" | "some" | "none";
 
 /**
- * A finding is written as "SEVERITY REASON SUBJECT", such as "warning NodeDown node1". Without the
- * severity or the subject, any will do.
+ * What a test expects the client to see and `kubectl herald doctor` to find. A finding is written
+ * as "SEVERITY REASON SUBJECT", such as "warning NodeDown node1". If the severity or the subject is
+ * left out, any one matches.
  */
 export interface ExpectedState {
-  /** Whether the client is served on all Services. If undefined, either will do. */
+  /**
+   * Whether the client must be able to use all Services (true), or must fail on at least one
+   * (false). If undefined, both outcomes pass.
+   */
   readonly isServed?: boolean;
   /** The findings that `doctor` must have. */
   readonly findings?: readonly string[] | undefined;
-  /** The findings that are true too, but can come and go. Any other is wrong. */
+  /**
+   * More findings that `doctor` may have, because they are true but can come and go. A finding that
+   * is in neither list fails the check.
+   */
   readonly tolerated?: readonly string[] | undefined;
   /**
-   * No other node may be able to test the leader. In a real cluster, their pods would soon be
-   * NotReady, which ends the wait. The lab's kubelets don't use the switch, so they stay ready.
+   * Allows a Service to still wait for its connection test. Set it if the fault can leave no node
+   * that is able to test the leader. In a real cluster, the pods on the faulty nodes would soon be
+   * NotReady, which ends the wait. The lab's kubelets don't use the switch, so there the pods stay
+   * ready.
    */
   readonly mayAwaitTest?: boolean;
 }
@@ -60,15 +83,23 @@ export interface RecentApiTraffic {
   readonly connections: number;
 }
 
-/** Longer than the pause between the writes of two programs that undo each other's work. */
+/**
+ * For how long Herald must write nothing to the API server to count as idle. It's longer than the
+ * pause between the writes of two programs that undo each other's work, so the check notices such a
+ * loop.
+ */
 export const QUIET_MS = 4_000;
-/** An idle Herald opens none. The count includes kube-proxy, which can reconnect after a fault. */
+/**
+ * The maximum number of new connections to the API server within `QUIET_MS`. An idle Herald opens
+ * none, but the count includes kube-proxy, which can reconnect after a fault.
+ */
 const MAX_CONNECTIONS = 1;
 
 /**
- * What is false or missing in Herald's word, one sentence each. Empty if the word is right.
+ * Lists what is false or missing in Herald's reported state, with one sentence for each problem.
+ * The list is empty if the state is right.
  *
- * @param served by "namespace/name"
+ * @param served how many of the client's connections work, by the Service's "namespace/name"
  */
 export function checkReportedState(
   reported: ReportedState,
@@ -85,7 +116,10 @@ export function checkReportedState(
   ];
 }
 
-/** Empty if the traffic is that of an idle Herald, which writes nothing but its Lease. */
+/**
+ * Lists the ways in which this traffic exceeds that of an idle Herald, which writes nothing but its
+ * Lease. The list is empty if Herald is idle.
+ */
 export function checkApiTraffic({ writes, connections }: RecentApiTraffic): string[] {
   const wrong: string[] = [];
   if (writes.length > 0) {
@@ -111,15 +145,17 @@ function checkService(reported: ReportedService, served: ServedShare): string[] 
   const { service, condition, reports } = reported;
   const silent = Object.keys(reports).filter((source) => reports[source] === null);
   const wrong = silent.map((source) => `${source} doesn't list ${service}`);
-  if (condition === undefined && reported.targets.length > 0)
+  if (condition === undefined && reported.targets.length > 0) {
     wrong.push(`${service} has no condition`);
+  }
 
   const sayWorks = sourcesThatSayWorks(reported);
   if (served !== "all" && sayWorks.length > 0) {
     wrong.push(`The client fails on ${service}, but it works according to ${sayWorks.join(", ")}`);
   }
   const sayDown = sourcesThatSayDown(reported);
-  // Herald tests only TCP, which must not become its verdict on UDP.
+  // Herald tests only TCP ports. So it must not report a Service as down whose UDP port still
+  // works.
   const hasUdp = reported.targets.some(({ protocol }) => protocol === "UDP");
   const isUp = hasUdp ? served !== "none" : served === "all";
   if (isUp && sayDown.length > 0) {
@@ -129,7 +165,8 @@ function checkService(reported: ReportedService, served: ServedShare): string[] 
 }
 
 function sourcesThatSayWorks({ condition, reports, isGreenOnPage }: ReportedService): string[] {
-  // With the reason Announced, the condition says that the Service isn't tested.
+  // A true condition with the reason Announced only says that the Service is announced and wasn't
+  // tested. That is misleading only if a source knows of a failed test.
   const isTestFailed = Object.values(reports).some((report) => report?.health === "fails");
   const isGood = condition?.status === "True" && (condition.reason === "Reachable" || isTestFailed);
   return [
@@ -144,7 +181,8 @@ function sourcesThatSayDown({ condition, reports }: ReportedService): string[] {
     Object.entries(reports)
       .filter(([, report]) => report !== null && states.includes(report.state))
       .map(([source]) => source);
-  // The condition is also False if only other clients fail. That needs an expected finding.
+  // The condition is also False for a degraded Service, on which only some clients fail. That
+  // doesn't count as down. The test must then expect the finding instead.
   const isFalse = condition?.status === "False" && withState("degraded").length === 0;
   return [
     ...(isFalse ? [`the condition (${condition.reason})`] : []),

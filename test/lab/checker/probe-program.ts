@@ -1,6 +1,7 @@
 /**
- * Each line of its input is a list with the `ProbeTarget`s of each Service. It connects to all of
- * them, and prints a list with a `ServedShare` for each Service.
+ * A client that tests whether Services accept connections. Each line of its input is a JSON list
+ * with the addresses and ports of each Service. The program connects to all of them, and prints a
+ * JSON list that says for each Service whether "all", "some", or "none" of the connections worked.
  */
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
@@ -9,7 +10,10 @@ import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { ServedShare, ProbeTarget } from "./checks.ts";
 
 const ATTEMPTS = 2;
-/** Kernels complete the handshake, so it takes far less, even on a busy machine. */
+/**
+ * How long the program waits for its connections. A TCP handshake takes far less even on a busy
+ * machine, because the kernels complete it without the server's process.
+ */
 const TIMEOUT_MS = 300;
 
 console.log("[]");
@@ -25,7 +29,8 @@ async function probe(targets: readonly ProbeTarget[]): Promise<ServedShare> {
     Array.from({ length: ATTEMPTS }, () => attempt(target, () => (connected += 1))),
   );
   await sleep(TIMEOUT_MS);
-  // After a pause of this process, timers run before the events of sockets.
+  // If this process was paused, the timer fires before the waiting socket events. Let those run
+  // first, or working connections would count as failed.
   await setImmediate();
   for (const close of closers) close();
 
@@ -33,7 +38,10 @@ async function probe(targets: readonly ProbeTarget[]): Promise<ServedShare> {
   return connected === closers.length ? "all" : "some";
 }
 
-/** Opens a TCP connection, or sends a datagram that a pod answers. The result closes the socket. */
+/**
+ * Opens a TCP connection, or sends a UDP datagram, and calls `onServed` if that succeeds. Returns a
+ * function that closes the socket.
+ */
 function attempt({ host, port, protocol }: ProbeTarget, onServed: () => void): () => void {
   if (protocol === "TCP") {
     const socket = connect({ host, port }, onServed).on("error", () => undefined);

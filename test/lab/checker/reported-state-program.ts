@@ -1,7 +1,8 @@
 /**
- * Prints a `ReportedState` for each line of its input. It runs the plugin's commands in one
- * process, which needs a tenth of the CPU time of a process for each. If the line is `true`, it
- * first runs `kubectl herald test`.
+ * Prints everything that Herald reports, as the JSON of a `ReportedState`, once for each line of
+ * its input. If the line is `true`, it first runs `kubectl herald test`. It runs the plugin's
+ * commands inside this process, which needs a tenth of the CPU time of a new process for each
+ * command.
  *
  * Usage: `node reported-state-program.ts KUBECONFIG`
  */
@@ -84,7 +85,10 @@ function targetsOf({ spec, status }: Service): ProbeTarget[] {
   return hosts.flatMap((host) => ports.map((port) => ({ host, ...port })));
 }
 
-/** A client that repeats its first answer for each list, so that all commands see one state. */
+/**
+ * An API client that sends each list request only once, and then repeats the answer, so that all
+ * commands see the same state of the cluster.
+ */
 function readingOnce(): KubeClient {
   const answers = new Map<string, unknown>();
   const list: KubeClient["list"] = (type, options) => {
@@ -95,7 +99,11 @@ function readingOnce(): KubeClient {
   return Object.assign(client.fork(), { list });
 }
 
-/** @throws Error if the command prints no JSON */
+/**
+ * Runs a command of the kubectl plugin, and returns its parsed JSON output.
+ *
+ * @throws Error if the command prints no JSON
+ */
 async function run<T>(command: string, reader: KubeClient): Promise<T> {
   const output: string[] = [];
   const words = [...command.split(" "), "--output=json", `--herald-namespace=${HERALD_NAMESPACE}`];

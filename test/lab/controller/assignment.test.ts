@@ -262,7 +262,8 @@ describeOnLab(
         JSON.stringify({ status: { loadBalancer: { ingress: [{ ip: "172.20.250.19" }] } } }),
       ]);
       const before = await serviceOf(lab(), "foreign");
-      // A newer Service gets an address. By then, the controller has processed the older one.
+      // Once a newer Service has its address, the controller has also processed the older one, and
+      // would have changed it by now.
       await lab().apply(service({ name: "ours" }));
       await expectAddress(lab(), "ours", "172.20.250.10");
       assert.deepEqual(await serviceOf(lab(), "foreign"), before);

@@ -1,4 +1,7 @@
-/** What needs a real API server. The rules of assignment are tested in controller/. */
+/**
+ * Tests the parts of address assignment that need a real API server. The unit tests in controller/
+ * cover the rules of assignment.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +28,10 @@ import { app, service } from "../walkthrough/manifests.ts";
 import { TENANT, addressOfThief, asTenant, createThief, forgeEvent } from "./tenant.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;
-/** Only for the attacks, because the controller avoids an address after a conflict. */
+/**
+ * The VIP for the tests with attackers. No other test uses it, because the controller avoids an
+ * address after a conflict.
+ */
 const VIP = "172.20.250.110";
 const REQUESTS_VIP = { "metallb.io/loadBalancerIPs": VIP };
 const TEAM = "test.herald/team";
@@ -75,7 +81,8 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
     });
 
     test("a forged event takes no IP, and gives no advice or history", async () => {
-      // Without pods, it was never announced. So a real conflict would move it.
+      // The Service has no pods, so its VIP was never announced. A real address conflict would
+      // therefore give it another IP.
       await lab().apply(service({ name: "web" }));
       await expectAddress(lab(), "web", VIP);
       await createThief(lab(), REQUESTS_VIP);
@@ -87,7 +94,8 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
         'announcing from node "forged" with protocol "layer2"',
       );
 
-      // The condition shows that the controller has reconciled the Service after the events.
+      // Add an unknown annotation. Once the condition mentions it, the controller has reconciled
+      // the Service after the forged events.
       await lab().kubectl(["annotate", "service", "web", "-n", "default", "metallb.io/later=yes"]);
       await eventually(
         async () =>
@@ -123,7 +131,8 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
       let edit = 0;
       await eventually(
         async () => {
-          // Each change would extend a grace period.
+          // The tenant keeps changing its Service. That must not postpone the loss of the IP by
+          // extending a grace period.
           await asTenant(lab(), ["label", "--overwrite", "service", "thief", `edit=${edit++}`]);
           assert.equal(await addressOfThief(lab()), undefined);
         },
@@ -407,7 +416,8 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
       >;
     const before = await read();
     assert.equal(before.metadata.ownerReferences, undefined);
-    // The Secret's text is itself base64 without its padding: 16 bytes.
+    // The key is 16 bytes, and the Secret stores it as base64 text without padding, which has 22
+    // characters.
     assert.match(Buffer.from(before.data.secretkey, "base64").toString(), /^[A-Za-z0-9+/]{22}$/);
     signalProgram(lab(), "controller", "node1", "SIGTERM");
     await lab().apply(
@@ -432,7 +442,8 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
       ...WITHIN,
       what: "the object",
     });
-    // In the foreground, a pod goes only after the garbage collector has handled what it owns.
+    // With foreground deletion, a pod disappears only after the garbage collector has deleted the
+    // objects that it owns.
     await kubectl(
       "delete",
       "pods",

@@ -17,9 +17,12 @@ import { describeOnLab } from "../describe-on-lab.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const SERVICES = 50;
-/** Number of addresses, so that ten Services wait. */
+/** A pool with 40 addresses, so that ten of the 50 Services stay pending. */
 const FULL_POOL = pool("full", ["172.20.250.10-172.20.250.49"]);
-/** Only for Services that name it, so that an address from it shows which controller leads. */
+/**
+ * A pool only for Services that request it. Such a Service gets an address although the other pool
+ * is full, which shows which controller is active.
+ */
 const SPARE_POOL = pool("spare", ["172.20.251.0/24"], { autoAssign: false });
 
 describeOnLab(
@@ -56,7 +59,7 @@ describeOnLab(
     });
     afterAll(() => history?.stop());
 
-    /** No address has changed since the start, not even for a moment. */
+    /** Asserts that no Service's address has changed since the start, not even for a moment. */
     async function expectNoMove(): Promise<void> {
       const after = await addressesOfAll(lab());
       for (const [name, address] of before) assert.equal(after.get(name), address, name);
@@ -70,7 +73,8 @@ describeOnLab(
       const next = await otherController(lab(), old);
       const tookMs = next.acquiredAtMs - stoppedAt;
       console.log(`clean stop: ${whichOf(old, next)} held the Lease after ${tookMs} ms`);
-      // Otherwise, the next leader would have to wait until the Lease expires.
+      // The stopped controller must release the Lease. Otherwise, the next one would have to wait
+      // until the Lease expires.
       await eventually(
         () => {
           const log = readFileSync(
@@ -169,8 +173,8 @@ function settledController(lab: Lab): Promise<ActiveController> {
 }
 
 /**
- * Waits until another process leads. It can be either replica: the stopped one restarts within a
- * second, and can get the Lease before the standby.
+ * Waits until another controller process has the Lease. It can be either replica: the stopped one
+ * restarts within a second, and can get the Lease before the standby.
  */
 function otherController(lab: Lab, old: ActiveController): Promise<ActiveController> {
   return eventually(
@@ -186,7 +190,7 @@ function otherController(lab: Lab, old: ActiveController): Promise<ActiveControl
   );
 }
 
-/** Prints which of the two took over. */
+/** Describes, for the test's output, whether the restarted replica or the standby took over. */
 function whichOf(old: ActiveController, next: ActiveController): string {
   return next.pod === old.pod ? `${next.pod}, started again,` : `the standby ${next.pod}`;
 }
@@ -194,8 +198,8 @@ function whichOf(old: ActiveController, next: ActiveController): string {
 let served = 0;
 
 /**
- * A new Service gets an address, and the event about it comes from this controller, which still
- * leads.
+ * Creates a Service, and waits until this controller has assigned its address, according to the
+ * event, and still has the Lease.
  */
 async function expectServedBy(lab: Lab, leader: ActiveController): Promise<void> {
   const name = `served${++served}`;

@@ -1,15 +1,24 @@
-/** What a tenant with the role `edit` in one namespace can do to default/web. */
+/**
+ * The attacks that a tenant with the role `edit` in its own namespace can try on the Service
+ * default/web.
+ */
 
 import type { Lab } from "../../../lab/lab.ts";
 import type { Service } from "../../../lib/kube/objects.ts";
 import { service } from "../walkthrough/manifests.ts";
 
+/** The name of the tenant's user and of its namespace. */
 export const TENANT = "tenant";
 
+/** Runs kubectl as the tenant, in the tenant's namespace. */
 export function asTenant(lab: Lab, args: readonly string[], input = ""): Promise<string> {
   return lab.kubectl([...args, `--as=${TENANT}`, "-n", TENANT], { input });
 }
 
+/**
+ * Creates the tenant's Service `thief` on port 81, which tries to get another Service's IP with
+ * these annotations.
+ */
 export function createThief(lab: Lab, annotations: Record<string, string>): Promise<string> {
   const manifest = service({ name: "thief", annotations })
     .replace("namespace: default", `namespace: ${TENANT}`)
@@ -17,12 +26,16 @@ export function createThief(lab: Lab, annotations: Record<string, string>): Prom
   return asTenant(lab, ["apply", "-f", "-"], manifest);
 }
 
+/** The IP address of the tenant's Service `thief`, or undefined if it has none. */
 export async function addressOfThief(lab: Lab): Promise<string | undefined> {
   const { status } = (await lab.get("service", TENANT, "thief")) as Service;
   return status?.loadBalancer?.ingress?.[0]?.ip;
 }
 
-/** Kubernetes accepts an event about another namespace if it has an `eventTime`. */
+/**
+ * Creates, as the tenant, an event about default/web that seems to come from a speaker. Kubernetes
+ * accepts an event about an object in another namespace if the event has an `eventTime`.
+ */
 export function forgeEvent(lab: Lab, reason: string, message: string): Promise<string> {
   const event = {
     apiVersion: "v1",

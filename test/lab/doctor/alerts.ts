@@ -1,7 +1,7 @@
 /**
- * Compares the chart's alerts with the findings of `doctor`. It gives the metrics of one scrape to
- * promtool. A running Prometheus would need 5 minutes, and its access reviews would count as writes
- * of Herald.
+ * Compares the chart's Prometheus alerts with the findings of `kubectl herald doctor`. It scrapes
+ * Herald's metrics once, and lets promtool evaluate the alerts on them. A running Prometheus would
+ * need 5 minutes, and the access reviews for its scrapes would count as writes of Herald.
  */
 import assert from "node:assert/strict";
 import { HERALD_SELECTOR } from "../../../lab/cluster/herald-workloads.ts";
@@ -14,14 +14,18 @@ import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
 import type { Pod } from "../../../lib/kube/objects.ts";
 import { type AlertRule, alertRules, runPromtool, type Series } from "../../chart/monitoring.ts";
 
-/** Longer than the delay of any alert. */
+/**
+ * For how many minutes promtool sees the scraped values. It's longer than the `for` delay of any
+ * alert.
+ */
 const MINUTES = 6;
 
 let rules: readonly AlertRule[] | undefined;
 
 /**
- * Waits until HeraldServiceDown would fire for exactly the Services with an error, and
- * HeraldConnectionTestFailed for those whose test gets no answer. They must have no BGP routes.
+ * Waits until the alert HeraldServiceDown would fire for exactly the Services for which `doctor`
+ * has an error, and HeraldConnectionTestFailed for those whose connection test gets no answer. Use
+ * it only for Services that aren't announced with BGP.
  */
 export function expectAlertsAgree(lab: Lab): Promise<void> {
   return eventually(
@@ -57,7 +61,10 @@ function alertFor(finding: Problem): string | undefined {
   return isUnanswered ? `{alertname="HeraldConnectionTestFailed",${service}}` : undefined;
 }
 
-/** The metrics of Herald's pods, as if they stayed the same. */
+/**
+ * Scrapes the metrics of Herald's pods, and returns them as series for promtool that stay constant
+ * for `MINUTES`.
+ */
 async function scrape(lab: Lab): Promise<Series> {
   const list = ["get", "pods", "-n", HERALD_NAMESPACE, "-l", HERALD_SELECTOR, "--output=json"];
   const { items } = JSON.parse(await lab.kubectl(list)) as { items: Pod[] };

@@ -35,7 +35,7 @@ interface Finding {
   readonly command?: string;
 }
 
-/** By "reason name". */
+/** The findings of `doctor`, by their reason and their subject's name, such as "NoPods web". */
 type Findings = ReadonlyMap<string, Finding>;
 
 async function doctor(lab: Lab): Promise<Findings> {
@@ -54,7 +54,10 @@ async function doctor(lab: Lab): Promise<Findings> {
   return new Map(findings.map((finding) => [`${finding.reason} ${finding.subject.name}`, finding]));
 }
 
-/** Runs a command as the user copies it. `edit` is a sed script that replaces the editor. */
+/**
+ * Runs a command that `doctor` suggests, exactly as a user would paste it. If the command opens an
+ * editor, the sed script `edit` makes the change.
+ */
 async function runAsPrinted(lab: Lab, command: string, edit = ""): Promise<void> {
   const environment = [
     `KUBECONFIG=${labFolder(lab.name).kubeconfig}`,
@@ -115,7 +118,8 @@ describeOnLab(
 
     test("names every fault of the configuration, and its advice fixes them", async () => {
       const causes = FAULTS.flatMap(({ cause }) => cause).join("\n---\n");
-      // A second try needs all faults again.
+      // If this is a retry, the first attempt has fixed some faults. Delete the objects, so that
+      // all faults exist again.
       await lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: causes });
       await lab().apply([...WORKING_RESOURCES, causes].join("\n---\n"));
       const names = FAULTS.map(({ finding }) => finding);
@@ -136,8 +140,8 @@ describeOnLab(
     });
 
     test("reports a closed port, a second load balancer, and an IP address conflict", async () => {
-      // No client depends on the address of a new Service, so it gets the next one. A running
-      // Service keeps its address.
+      // Another machine has the pool's first address. A new Service gets the next address, because
+      // no client depends on its IP yet. A Service that is already in use keeps its address.
       assert.equal(
         (await lab().exec(CLIENT, ["ip", "address", "replace", "172.20.248.1/32", "dev", "eth0"]))
           .code,
@@ -150,7 +154,8 @@ describeOnLab(
       await lab().kubectl(["delete", "service", "gateway"]);
       const address = await expectAddress(lab(), "web", "172.20.250.1");
       const { path, token } = labFolder(lab().name);
-      // A conflict ends soon after the last claim, so they continue until doctor has found it.
+      // Herald stops reporting a conflict soon after the other machine's last ARP frame. So the
+      // client keeps sending them until `doctor` has found the conflict.
       const arpRequests = lab().exec(CLIENT, [
         "sh",
         "-c",
@@ -175,8 +180,8 @@ describeOnLab(
         "sh",
         "-c",
         `rm -f ${path}/found; for i in $(seq 600); do [ -e ${path}/found ] && break; ` +
-          `${overwrite} https://172.20.0.2:6443/api/v1/namespaces/default/services/has-address/status ` +
-          "> /dev/null; sleep 0.1; done",
+          `${overwrite} https://172.20.0.2:6443/api/v1/namespaces/default/services/has-address` +
+          "/status > /dev/null; sleep 0.1; done",
       ]);
       await found(lab(), "StatusContested has-address");
       await lab().exec("control", ["touch", `${path}/found`]);
@@ -237,8 +242,8 @@ describeOnLab(
         { ...WITHIN, what: "the same messages on the page" },
       );
       assert.deepEqual(await page.close(), []);
-      // Nothing changes in the cluster when another machine takes an address later. So the user
-      // asks for a test.
+      // When another machine takes an address later, nothing changes in the cluster that would
+      // start a connection test. So the user runs `kubectl herald test`.
       await testEndsWith(lab(), "first", 0, /^1 of 1 Service is reachable\.\n/);
       await takes("172.20.247.1");
       await testEndsWith(
@@ -364,7 +369,7 @@ describeOnLab(
       await checker.expectRecovered({ isServed: true });
     });
 
-    test("bundle holds nothing of another application in Herald's namespace", async () => {
+    test("bundle has nothing of another application in Herald's namespace", async () => {
       const file = join(labFolder(lab().name).path, `bundle-${Date.now()}.tar.gz`);
       expect(await lab().herald(["bundle", "--filename", file])).toMatchObject({ code: 0 });
       const { stdout } = await lab().exec("control", ["zcat", file]);
@@ -377,7 +382,8 @@ describeOnLab(
       await lab().stopHerald();
       const args = ["--lb-class", "example.com/herald"];
       await lab().startHerald({ controllers: 1, controllerArgs: args, speakerArgs: args });
-      // A second try finds another Service.
+      // Take any Service with this finding, because a retry of this test finds another one than the
+      // first attempt.
       const [finding, name, command] = await eventually(
         async () => {
           const [key, { subject, command: fix = "" }] =

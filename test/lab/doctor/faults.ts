@@ -6,24 +6,29 @@ import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { app, deployment, service, type AppOptions } from "../walkthrough/manifests.ts";
 
+/**
+ * A mistake in the configuration: the objects that cause it, the finding that `doctor` must have,
+ * and how the test fixes it.
+ */
 export interface Fault {
   /** The finding's reason, and the name of its subject. */
   readonly finding: string;
-  /** Objects to apply. */
+  /** The manifests that cause the fault. */
   readonly cause: readonly string[];
   /**
-   * If the finding's command opens an editor, a sed script for it. If the finding has no command
-   * that changes something, arguments for kubectl. By default, the command itself fixes the fault.
+   * A sed script that makes the fix, if the finding's command opens an editor. Without this and
+   * without `kubectl`, the finding's command must fix the fault by itself.
    */
   readonly edit?: string;
+  /** Arguments for kubectl that fix the fault, if the finding has no command that does. */
   readonly kubectl?: readonly string[];
 }
 
 const TAKEN = "172.20.250.2";
 
 /**
- * What works from the beginning. No pool assigns its addresses automatically, so that each Service
- * gets the intended one.
+ * The manifests of pools and Services that have no fault. No pool assigns its addresses
+ * automatically, so that each Service gets the intended one.
  */
 export const WORKING_RESOURCES: readonly string[] = [
   ...announced("a-main", ["172.20.250.1-172.20.250.50"]),
@@ -56,6 +61,7 @@ export const SPREAD_SERVICE: readonly string[] = [
   service({ name: "spread", ...fromPool("a-main") }),
 ];
 
+/** The mistakes in the configuration that the test makes all at once, and then fixes. */
 export const FAULTS: readonly Fault[] = [
   {
     finding: "NoAdvertisement silent",
@@ -228,12 +234,13 @@ export const FAULTS: readonly Fault[] = [
   },
 ];
 
-/** The other findings that `FAULTS` cause. */
+/** The additional findings that `doctor` has because of `FAULTS`. They need no fix of their own. */
 export const SIDE_EFFECTS: readonly string[] = ["warning PoolNotAnnounced silent"];
 
 /**
- * Services with an address that clients can't use. The test also gives 172.20.250.41 to another
- * machine, and drops the answers for .42.
+ * Services that get an IP address but that clients can't use, each with the reason that Herald must
+ * report. For two of them, the test itself gives 172.20.250.41 to another machine, and drops the
+ * ARP replies for 172.20.250.42.
  */
 export const BROKEN_SERVICES: readonly {
   readonly name: string;
@@ -278,7 +285,10 @@ export const BROKEN_SERVICES: readonly {
   },
 ];
 
-/** A Service with the pods of "web". */
+/**
+ * The manifest of a Service that selects the pods of `web`, and requests an address from the pool
+ * `from`.
+ */
 function web(name: string, from: string, annotations: AppOptions["annotations"] = {}): string {
   return service({
     name,
@@ -325,7 +335,10 @@ export function patch(object: string, spec: object): string[] {
   return ["patch", object, "--namespace", HERALD_NAMESPACE, "--type=merge", "--patch", change];
 }
 
-/** Arguments for kubectl that change the request of a Service. */
+/**
+ * Arguments for kubectl that set a Service's annotation `metallb.io/KEY=VALUE`, given as
+ * "KEY=VALUE".
+ */
 function annotate(name: string, request: string): string[] {
   return ["annotate", "service", name, "--overwrite", `metallb.io/${request}`];
 }

@@ -1,7 +1,7 @@
 /**
- * Connection draining and ping, for both IP families and both traffic policies. node2 runs
- * kube-proxy in nftables mode, and the others in iptables mode. test/lab/guest/kernel.test.ts has
- * IPVS, an older kernel, and one without the modules.
+ * Tests connection draining and ping, for both IP families and both traffic policies. node2 runs
+ * kube-proxy in nftables mode, and the other nodes in iptables mode. test/lab/guest/kernel.test.ts
+ * covers IPVS, an older kernel, and a kernel without the needed modules.
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -93,16 +93,20 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
       assert.ok(leaders.length === 2 && !leaders.includes(node), leaders.join());
     });
 
-  /** Afterwards, the other nodes are backups. */
+  /**
+   * Moves the VIPs to this node with a node selector. It then removes the selector, so that the
+   * other nodes are backups.
+   */
   async function moveTo(node: string): Promise<void> {
     await lab().apply(advertisement("all", { nodeSelectors: [nodeNamed(node)] }));
     await untilLeads(node);
     await lab().apply(advertisement("all", { nodeSelectors: [] }));
   }
 
-  /** A busy connection to each address, so that packets are on their way whenever a VIP moves. */
+  /** Opens a busy connection to each address, so that packets are in flight when a VIP moves. */
   async function startTraffic(addresses: readonly string[] = VIPS): Promise<Traffic> {
-    // A reset can come only with a late retransmission.
+    // Don't give up on a silent connection early: its reset may come only in reply to a late
+    // retransmission.
     const silenceMs = WITHIN.timeoutMs;
     const load = { addresses, openConnections: addresses.length, pauseMs: 10, silenceMs };
     const traffic = await Traffic.served(lab(), load);
@@ -143,7 +147,8 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     ];
     await lab().apply(manifests.join("---\n"));
     await lab().kubectl(["rollout", "status", "deployment/web"]);
-    // The first leader of a new VIP can yield to another node by itself.
+    // The first leader of a new VIP can hand it to another node by itself. Move the VIPs once, so
+    // that this doesn't happen during a test.
     await moveTo("node2");
   });
 
@@ -237,18 +242,21 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
   test("resets a connection that no node knows, without a loop", async () => {
     await moveTo("node2");
     await moveTo("node1");
-    // Now the two nodes point to each other.
+    // Now each of the two nodes forwards unknown connections to the other, which could cause a
+    // loop.
     await untilForwards("node1", "node2");
     await untilForwards("node2", "node1");
     const traffic = await startTraffic(CLUSTER);
     const before = await forwardedPackets();
-    // conntrack fails if an entry expires while it deletes them, as a closed one can.
+    // Make node1 forget the connections. Delete only established entries, because conntrack fails
+    // if an entry expires meanwhile, as a closed one can.
     const forget = CLUSTER.map(
       (address) => `conntrack -D -p tcp --state ESTABLISHED -d ${address}`,
     );
     await run("node1", forget.join("; "));
     await expectResets(traffic, CLUSTER);
-    // A few packets per connection, three times each. In a loop, the TTL would allow 64 times.
+    // Each connection sends a few packets, and each is forwarded three times. In a loop, the TTL
+    // would let each be forwarded 64 times.
     const forwarded = (await forwardedPackets()) - before;
     assert.ok(forwarded >= 6 && forwarded < 60, `${forwarded} packets were forwarded`);
   });
@@ -260,7 +268,8 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     const speakers = ["-n", "metallb-system"];
     await lab().kubectl(["rollout", "restart", "daemonset/speaker", ...speakers]);
     await lab().kubectl(["rollout", "status", "daemonset/speaker", ...speakers]);
-    // Only a speaker that has read the kernel's maps knows the former leader.
+    // The new speaker can know the former leader only if it has read the nftables maps that the old
+    // speaker left.
     await until("the new speaker to drain", async () => {
       const metrics = await metricsOf(lab(), { node: "node3", program: "speaker" });
       assert.match(metrics, /^herald_draining\{.*former_leader="node2"/m);
@@ -284,7 +293,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
       for (const host of [CLIENT, "node1", "node3"]) {
         await until(`an answer to ${host}`, () => run(host, `ping -c 1 -W 5 ${address}`));
       }
-      // The requests reach node2 before it leads, as they can during a move.
+      // Send the echo requests to node2 before it leads, as can happen during a move.
       const entry = `${address} dev eth0`;
       await run(CLIENT, `ip neighbor replace ${entry} lladdr ${second} nud permanent`);
       onTestFinished(async () => void (await run(CLIENT, `ip neighbor delete ${entry}`)));

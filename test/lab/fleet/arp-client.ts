@@ -13,37 +13,40 @@ import { openArpSocket, type PacketSocket } from "../../../speaker/linux/sockets
 import { parseMacAddress } from "../../../speaker/wire/mac-address.ts";
 import { outputOf } from "../situations/client/wire.ts";
 
-/** Every speaker reads every request, so a faster client would be the largest load of the lab. */
+/**
+ * The rate of the client's ARP requests. Every speaker reads every request, so a faster client
+ * would be the largest load in the lab.
+ */
 const REQUESTS = { count: 20, everyMs: 100 } as const;
-/** A host repeats an ARP request after this time. */
+/** How long the client waits for ARP replies. A real host repeats its request after this time. */
 const REPLY_MS = 1000;
 const LISTEN_BUDGET_MS = 60_000;
 
-/** Gratuitous ARPs, and ARP replies. */
+/** A tcpdump filter for gratuitous ARPs and ARP replies. */
 const FILTER = "arp and (arp[14:4] = arp[24:4] or arp[6:2] = 2)";
 const REQUEST_LINE = /^(?<time>\S+) (?<mac>\S+) > .* tell (?<vip>[\d.]+)/;
 const REPLY_LINE = /^(?<time>\S+) .* Reply (?<vip>[\d.]+) is-at (?<mac>[\da-f:]+)/;
 
-/** The client's ARP cache got another node for a VIP. */
+/** A change of the node that the client's ARP cache has for a VIP. */
 export interface Move {
-  /** In milliseconds since the epoch, when the frame arrived. */
+  /** When the ARP frame arrived, in Unix milliseconds. */
   readonly atMs: number;
   readonly vip: string;
-  /** Undefined for the first leader. */
+  /** The previous node. Undefined if this is the VIP's first leader. */
   readonly from: string | undefined;
   readonly to: string;
 }
 
 /** A client that follows the leaders of many IPv4 VIPs, from gratuitous ARPs and ARP replies. */
 export class ArpClient implements Disposable {
-  /** The node of each VIP in the last frame. */
+  /** The client's ARP cache: for each VIP, the node that the latest ARP frame named. */
   readonly cache: Map<string, string> = new Map();
   readonly moves: Move[] = [];
   readonly #isVip: (address: string) => boolean;
   readonly #hosts: readonly Host[];
   readonly #socket: PacketSocket;
   readonly #tcpdump: ChildProcess;
-  /** For each running `resolve`, the nodes by VIP. */
+  /** For each call of `resolve` in progress, the nodes that have answered so far, by VIP. */
   readonly #answers = new Set<Map<string, Set<string>>>();
   #errors = "";
 
@@ -52,7 +55,8 @@ export class ArpClient implements Disposable {
     this.#isVip = isVip;
     this.#hosts = hostsOf(lab.nodes.length);
     this.#socket = inNetworkNamespace(namespace, () => openArpSocket(interfaceIndex));
-    // tcpdump has the kernel's timestamps, and a buffer for the announcements of all VIPs.
+    // tcpdump reads the frames, because it has the kernel's timestamps, and a buffer that is large
+    // enough for the announcements of all VIPs.
     const options = ["-i", "eth0", "-l", "-e", "-n", "-tt", "-s", "64", "-B", "32768"];
     const argv = [programPath("tcpdump"), ...options, "--immediate-mode", FILTER];
     const tcpdump = spawn("nsenter", nsenterArgv(namespace, argv));
@@ -61,7 +65,7 @@ export class ArpClient implements Disposable {
     this.#tcpdump = tcpdump;
   }
 
-  /** Returns when the client listens. */
+  /** Starts the client, and returns when its capture is running. */
   static async start(lab: Lab, isVip: (address: string) => boolean): Promise<ArpClient> {
     const link = await outputOf(lab, CLIENT, ["ip", "-oneline", "link", "show", "eth0"]);
     const client = new ArpClient(lab, Number.parseInt(link), isVip);
@@ -73,8 +77,8 @@ export class ArpClient implements Disposable {
   }
 
   /**
-   * Broadcasts one request for each VIP, and returns the nodes that claim it until `REPLY_MS`
-   * later.
+   * Broadcasts one ARP request for each VIP. Returns, by VIP, the nodes that answer or announce it
+   * until `REPLY_MS` after the last request.
    */
   async resolve(vips: readonly string[]): Promise<Map<string, Set<string>>> {
     const answers = new Map(vips.map((vip) => [vip, new Set<string>()]));

@@ -5,8 +5,9 @@ import { type OnLabOptions, describeOnLab } from "../describe-on-lab.ts";
 import { Guest, heraldWithGuest, whyNoGuest } from "./guest.ts";
 
 /**
- * Like `describeOnLab`, but node1 is a guest. It has one network card, and no kube-proxy yet.
- * The group is skipped if this machine can't run a guest.
+ * Declares a group of tests with its own lab, in which node1 is a guest: a QEMU virtual machine
+ * with Debian's kernel. At first, the guest has one network card, and no kube-proxy. The group is
+ * skipped if this machine can't run a guest.
  */
 export function describeWithGuest(
   title: string,

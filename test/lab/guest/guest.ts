@@ -27,20 +27,29 @@ import { CHECKOUT, NODE, cacheFolder } from "../../../lab/programs.ts";
 import { whyNoDebian12Setup } from "../../debian-12.ts";
 import { UNSUPPORTED_SYSTEM } from "../../skip-reason.ts";
 
-/** The node that runs in the guest. */
+/** The name of the node that runs in the guest, which is the QEMU virtual machine. */
 export const GUEST = "node1";
-/** The MAC address of its second network card. The first has that of `Lab.nodeMac`. */
+/**
+ * The MAC address of the guest's second network card. The first card has the node's usual MAC
+ * address.
+ */
 export const SECOND_MAC = "02:00:ac:14:01:0b";
 
 /** scripts/setup unpacks the kernel here. */
 const KERNEL = join(cacheFolder(), "guest-1");
 const HOST = hostsOf(1).find(({ name }) => name === GUEST) as Host & { pods: PodAddresses };
-/** The guest takes commands at its address in the pod network, which no test disconnects. */
+/**
+ * The command prefix that runs a program in the guest. It connects to the guest's address in the
+ * pod network, which no test disconnects.
+ */
 const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
 
 const SPEAKER = [NODE, join(CHECKOUT, "dist/speaker.mjs")];
 
-/** Starts the speaker of node1 in the guest, with the capabilities that it has in a pod. */
+/**
+ * Options for Herald that run node1's speaker in the guest, with the capabilities that it has in a
+ * pod. `usesNftables` turns on connection draining and ping.
+ */
 export function heraldWithGuest(usesNftables = false): HeraldOptions {
   const capabilities = `--bounding-set=-all,+net_raw${usesNftables ? ",+net_admin" : ""}`;
   return {
@@ -65,6 +74,7 @@ const BONDS = {
   broadcast: { options: "", isOnSwitch: true },
   "802.3ad": { options: "lacp_rate fast", isOnSwitch: true },
 } as const;
+/** A mode of Linux's bonding driver. */
 export type BondMode = keyof typeof BONDS;
 
 /** Why this machine can't run a guest. Undefined if it can. */
@@ -73,13 +83,16 @@ export function whyNoGuest(): string | undefined {
   return whyNoDebian12Setup(KERNEL);
 }
 
-/** QEMU always emulates the processor, so that a guest is the same with and without KVM. */
+/**
+ * The command line of QEMU. It always emulates the processor, so that a guest behaves the same on
+ * machines with and without KVM.
+ */
 function qemuArgv(): string[] {
   const kernelArgs = [
     "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests",
-    // These checks of timers fail on a busy machine.
+    // The kernel's checks of its timers would fail on a busy machine.
     "no_timer_check tsc=reliable",
-    // Like Talos, the guest has no `dup`, until a test loads these modules.
+    // Like Talos, the guest lacks nftables' `dup` statement, until a test loads these modules.
     "modprobe.blacklist=nft_dup_ipv4,nft_dup_ipv6",
     `address=${HOST.pods.ipv4Gateway} kernel=${KERNEL}`,
     `-- ${join(import.meta.dirname, "init")}`,
@@ -97,6 +110,10 @@ function qemuArgv(): string[] {
   ].flat();
 }
 
+/**
+ * Controls node1 as a QEMU virtual machine: boots it, runs commands in it, and changes its network
+ * cards, bonds, and kube-proxy.
+ */
 export class Guest {
   readonly #lab: Lab;
   readonly #processes: ProcessTable;
@@ -131,7 +148,10 @@ export class Guest {
     return stdout.slice(0, -"succeeded\n".length);
   }
 
-  /** Runs a program on the access switch, and returns its output. See `run`. */
+  /**
+   * Runs a program on the access switch inside the guest, and returns its output. Throws if the
+   * program fails.
+   */
   runOnSwitch(command: string): Promise<string> {
     return this.run(`nsenter --net=/run/netns/switch ${command}`);
   }
@@ -159,7 +179,10 @@ export class Guest {
     await this.ip(...addressCommands(HOST, hostsOf(this.#lab.nodes.length), name));
   }
 
-  /** Replaces the node's network with this number of new cards. See `plugIn`. */
+  /**
+   * Deletes the node's network cards, bond, and bridge, and gives it this number of new cards,
+   * which are down.
+   */
   async replaceCards(count: 1 | 2): Promise<void> {
     await this.run("for name in br50 bond0 eth0 eth1; do ip link delete $name || true; done");
     await this.runOnSwitch("ip link delete lag || true");
@@ -234,7 +257,7 @@ export class Guest {
       `link set tap-${name} master br-${name} up`,
     ];
     const commands = [
-      // The guest has the former address.
+      // Change the MAC address of this eth0, because the guest's first card uses the original one.
       "link set eth0 address 02:00:ac:14:ff:0b",
       ...bridge("eth0", "uplink"),
       ...bridge("pods", "pods"),
@@ -250,7 +273,10 @@ export class Guest {
   }
 }
 
-/** One process for all commands, because a guest starts processes slowly. */
+/**
+ * A shell command that runs all these commands of ip(8) in one process, because a guest starts
+ * processes slowly.
+ */
 function ipBatch(commands: readonly string[]): string {
   return `ip -batch - <<<'${commands.join("\n")}'`;
 }

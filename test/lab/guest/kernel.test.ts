@@ -1,4 +1,7 @@
-/** Layer 2 on a node with IPVS, VLANs, bonds, and netem. The other nodes are ordinary ones. */
+/**
+ * Tests layer 2 mode on a node with IPVS, VLANs, bonds, and netem. That node is a guest, a QEMU
+ * virtual machine with Debian's kernel. The other nodes are ordinary network namespaces.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,7 +36,10 @@ const VIPS = {
 type Name = keyof typeof VIPS;
 
 const ONLY_GUEST = { nodeSelectors: [nodeNamed(GUEST)] };
-/** In the events of a node that takes its own second card for another host. */
+/**
+ * Matches the events that would appear if a node mistook its own second network card for another
+ * host.
+ */
 const CONFLICT = /Conflict|ClearAssignment|Another machine/;
 const CLIENT_ADDRESSES = ["172.20.0.100", "fd00:20::100"];
 
@@ -82,7 +88,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     }
   }
 
-  /** Only this node answers ARP and NDP, and the client connects. */
+  /** Waits until only this node answers ARP and NDP for the Service, and the client can connect. */
   async function untilServes(node: string, name: Exclude<Name, "vlan">): Promise<void> {
     const [ipv4, ipv6] = VIPS[name];
     await Promise.all([
@@ -99,7 +105,10 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     await advertise("web", { nodeSelectors: [] });
   }
 
-  /** The client's neighbor cache has this MAC address for the Service. The client doesn't ask. */
+  /**
+   * Waits until the client's neighbor cache has this MAC address for the Service's VIPs. The client
+   * sends no request, so an announcement must update its cache.
+   */
   async function untilCached(name: Name, mac: string): Promise<void> {
     for (const address of VIPS[name]) {
       await until(`the client to have ${mac} for ${address}`, async () => {
@@ -117,7 +126,10 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     return traffic;
   }
 
-  /** Moves web and local, and waits until the other node is ready to take them back. */
+  /**
+   * Moves the Services `web` and `local` to `node`, and waits until the node `other` has the
+   * draining rules that it needs to take them back.
+   */
   async function moveBothTo(node: string, other: string): Promise<void> {
     const names = ["web", "local"] as const;
     for (const name of names) await advertise(name, { nodeSelectors: [nodeNamed(node)] });
@@ -149,7 +161,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     await untilConnects("web");
   }
 
-  /** A client in VLAN 50 connects. */
+  /** Waits until a client in VLAN 50 can connect to the Service `vlan`. */
   async function untilConnectsInVlan(): Promise<void> {
     await guest().ipOnSwitch("neighbor flush dev vlan50");
     const curl = `curl -sSf --max-time 5 ${urlOf(VIPS.vlan[0])}`;
@@ -178,7 +190,8 @@ describeWithGuest("a node", LAB, (lab, guest) => {
   });
 
   describe("with kube-proxy in IPVS mode, without strictARP,", () => {
-    // strictARP only changes these two settings, and a second start of kube-proxy takes a minute.
+    // Imitate kube-proxy without strictARP by resetting the only two sysctls that it changes.
+    // Restarting kube-proxy would take a minute.
     beforeAll(async () => {
       const strict = await guest().run("sysctl net.ipv4.conf.all.arp_{ignore,announce}");
       await guest().run("sysctl net.ipv4.conf.all.arp_{ignore,announce}=0");
@@ -197,7 +210,8 @@ describeWithGuest("a node", LAB, (lab, guest) => {
         const events = await eventsOf(lab(), "web");
         assert.match(events.join("\n"), /UnexpectedARPReply .* node node1 .*strictARP/);
       });
-      // node3 tests this Service. The guest wouldn't hear its own kernel.
+      // node3 runs the connection test for this Service. The guest couldn't find the fault, because
+      // it doesn't receive the replies of its own kernel.
       const advice = /names node node1 .*strictARP: true/;
       await until("the condition", async () => {
         const output = "--output=jsonpath={.status.conditions[*].message}";
@@ -214,7 +228,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
   });
 
   describe("with kube-proxy in IPVS mode, with strictARP,", () => {
-    // The other tests only need its rules, and its syncs would slow them down.
+    // The remaining tests need only kube-proxy's rules, and its syncs would slow them down.
     afterAll(() => guest().stopKubeProxy());
 
     test("is silent while another node leads", async () => {
@@ -239,7 +253,8 @@ describeWithGuest("a node", LAB, (lab, guest) => {
       assert.deepEqual(log.match(/.*notForwarded.*/g), null);
     });
 
-    // The tests above have moved VIPs to this node.
+    // This relies on the tests above: they have moved VIPs to the guest, so it has tried to drain
+    // connections.
     test("can't drain connections without the modules, and doctor says why", async () => {
       await until("doctor's warning", async () => {
         const text = (await lab().herald(["doctor"])).stdout.replaceAll(/\s+/g, " ");

@@ -1,6 +1,7 @@
 /**
- * An ordinary Service, with a pod on each node. No Node becomes NotReady here, so only Herald can
- * take the pod of a node that is down out of the Service.
+ * Tests that Herald marks the pods of a node that is down as not ready, and no other pods. The
+ * Service has a pod on each node. No Node becomes NotReady in this lab, so only Herald can take a
+ * pod out of the Service.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
@@ -32,7 +33,8 @@ describeOnLab(
       await lab().apply(
         pool("main", ["172.20.250.10-172.20.250.60"]) +
           advertisement("all") +
-          // A Service with UDP on another port keeps its pods.
+          // Use QUIC's port for UDP. Herald doesn't mark the pods of a Service with UDP on a port
+          // other than 53 or 443.
           app({ name: "web", replicas: 3, udp: true, annotations }).replace(
             "port: 81",
             "port: 443",
@@ -84,7 +86,8 @@ describeOnLab(
       try {
         await expectLog("it answers the controller", () => forgeReport(lab(), "node1", ["node3"]));
         assert.doesNotMatch((await lab().herald(["status"])).stdout, /NodeDown/);
-        // The node's Lease soon refutes a report, so the policy comes first.
+        // A renewal of the node's Lease soon refutes a forged report, so the rule that drops the
+        // controller's probes must exist before the report.
         await lab().dropMatching(["tcp dport 10250"]);
         await expectLog("no other node answers", () => forgeReport(lab(), "node2", ["node3"]));
       } finally {
@@ -112,7 +115,8 @@ describeOnLab(
       await lab().dropMatching([]);
       await lab().restore("node2");
       await expectMembers(lab(), lab().nodes);
-      // The controller asks the new speaker every second.
+      // The controller checks the rebooted node's speaker every second, so by now it would have
+      // removed the mark.
       await pause(3_000);
       await expectReadyOn(lab(), "web", ["node1", "node3"]);
     });
@@ -134,7 +138,7 @@ describeOnLab(
       await Promise.all([lab().powerOff(victim), silenceApiConnections()]);
       await traffic.untilServed(RECOVERY_MS);
       const lastMs = (await traffic.stop()).lastFailureAt - offAt;
-      console.log(`the last connection failed ${Math.round(lastMs)} ms after the power cut`);
+      console.log(`the last connection failed ${Math.round(lastMs)} ms after the power loss`);
       await expectReadyOn(lab(), "web", others);
       await expectReadyOn(lab(), "primary", [victim]);
       await expectReadyOn(lab(), "inner", others);
@@ -152,8 +156,9 @@ describeOnLab(
 );
 
 /**
- * Returns a function that silences Herald's present connections to the API server, and the next new
- * one of each node, as if they all led to an API server that has lost its power.
+ * Returns a function that makes these nodes drop the replies on Herald's open connections to the
+ * API server, and on the next new connection of each node. That imitates connections to an API
+ * server that has lost its power.
  */
 async function prepareApiOutage(
   lab: Lab,
@@ -184,7 +189,10 @@ async function prepareApiOutage(
   return () => Promise.all(prepared.map((silence) => silence()));
 }
 
-/** The plugin, the metric, and the pod's event name the node. */
+/**
+ * Waits until `status`, `explain`, an event of the pod, and the metric `herald_node_down` all
+ * report this node as down.
+ */
 async function expectReported(lab: Lab, victim: string): Promise<void> {
   await eventually(
     async () => {
@@ -195,7 +203,8 @@ async function expectReported(lab: Lab, victim: string): Promise<void> {
       const events = await lab.kubectl(["get", "events", "--field-selector=reason=NodeDown"]);
       assert.match(events, new RegExp(`pod/web-.* Node ${victim} is down`));
 
-      // The standby has the metric long before it gets the Lease.
+      // Ask the controller on another node. It has the metric even as a standby, long before it
+      // gets the Lease.
       const node = await lab.kubectl([
         "get",
         "pods",
@@ -214,7 +223,7 @@ async function expectReported(lab: Lab, victim: string): Promise<void> {
   );
 }
 
-/** A client on this node reaches the Service's cluster IP, many times in a row. */
+/** Waits until a client on this node reaches the Service's cluster IP 40 times in a row. */
 async function expectServedInside(lab: Lab, name: string, node: string): Promise<void> {
   const address = await lab.kubectl(["get", "service", name, "-o=jsonpath={.spec.clusterIP}"]);
   const urls = Array.from({ length: 40 }, () => `http://${address}/`);
@@ -257,7 +266,7 @@ async function forgeReport(lab: Lab, reporter: string, down: readonly string[]):
   ]);
 }
 
-/** How often a controller has marked pods. */
+/** How often a controller has marked the pods of a node as not ready, according to the logs. */
 function marksOf(lab: Lab): number {
   return countInLogs(lab, "downNodePodsMarked");
 }

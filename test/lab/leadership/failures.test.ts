@@ -54,7 +54,10 @@ async function untilAnnounced(lab: Lab, leaders: Leaders): Promise<void> {
 
 const SERVICES = "/api/v1/namespaces/default/services";
 
-/** All versions of Services that are newer than this one. */
+/**
+ * Every state of a Service that was written after this resourceVersion, from a watch of two
+ * seconds.
+ */
 async function changesSince(lab: Lab, version: string): Promise<Service[]> {
   const watch = `${SERVICES}?watch=1&timeoutSeconds=2&resourceVersion=${version}`;
   const lines = (await lab.kubectl(["get", "--raw", watch])).trim().split("\n");
@@ -142,7 +145,8 @@ describeOnLab(
       const watch = await watchAnswers(lab(), firstOf(before));
       await lab().stopSpeaker(node);
       const after = await expectMovedFrom(lab(), before, node);
-      // Asked every 100 ms. An answer can be lost, but there must be no longer gap.
+      // The client sends an ARP request every 100 ms. A single reply can be lost, but a handover
+      // must cause no long gap.
       await expectOneMove(lab(), await watch.stop(), {
         what: "clean stop",
         from: node,
@@ -162,7 +166,8 @@ describeOnLab(
         { ...WITHIN, what: "the explanation names the new leader" },
       );
       await untilAnnounced(lab(), after);
-      // The condition also names the node that tests the Service, which can change at any time.
+      // Ignore writes that still name the old leader. The condition also names the node that tests
+      // the Service, and that node can change at any time.
       const written = (await changesSince(lab(), list.metadata.resourceVersion ?? ""))
         .filter((service) => !announcementOf(service).startsWith(`${node} announces `))
         .map(keyOf)

@@ -18,17 +18,17 @@ import { expectAnswerFrom } from "../../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 
-/** Names of the Services. */
+/** The names of the fixture's six Services. */
 export const NAMES = ["one", "two", "three", "four", "five", "six"] as const;
-/** Node that leads a Service, by the Service's name. */
+/** The VIP and the leader of each Service, by the Service's name. */
 export type Leaders = ReadonlyMap<string, Leadership>;
 
 /** Timeout for starting programs on a busy machine. */
 export const BUDGET = { timeoutMs: 120_000 } as const;
 
 /**
- * Ends all failures, and applies a pool, an advertisement, and the Services. Waits until each has
- * one node that answers.
+ * Ends the faults of all nodes, and applies a pool, an advertisement, and the six Services. Waits
+ * until exactly one node answers ARP for each VIP, and returns those leaders.
  */
 export async function setUpFixture(lab: Lab): Promise<Leaders> {
   for (const node of lab.nodes) await lab.restore(node);
@@ -42,14 +42,17 @@ export async function setUpFixture(lab: Lab): Promise<Leaders> {
   return expectAnswersMatchStatus(lab, NAMES);
 }
 
-/** All nodes with a speaker. The host of the backends has one too, but announces nothing. */
+/**
+ * All hosts that run a speaker: the nodes, and the host of the Services' pods, whose speaker
+ * announces nothing.
+ */
 export function speakersOf(lab: Lab): string[] {
   return [...lab.nodes, BACKEND_HOST];
 }
 
 /**
- * Waits until the speakers of these nodes (by default, all) consider exactly the other speakers
- * alive.
+ * Waits until the speaker on each of these nodes (by default, all) counts as many live members as
+ * there are other nodes in the list.
  */
 export async function expectMembers(
   lab: Lab,
@@ -63,7 +66,10 @@ export async function expectMembers(
   }
 }
 
-/** Number of other speakers that a node has in this state. */
+/**
+ * The number of other speakers that this node's speaker sees in this state, from its metric
+ * `herald_members`.
+ */
 export async function membersOf(
   lab: Lab,
   node: string,
@@ -72,21 +78,21 @@ export async function membersOf(
   return metricOf(lab, { node, program: "speaker" }, "herald_members", { state });
 }
 
-/** The first Service, its address and its node. */
+/** The name, the VIP, and the leader of the first Service in `NAMES`. */
 export function firstOf(leaders: Leaders): Leadership & { readonly name: string } {
   const first = leaders.get(NAMES[0]);
   assert.ok(first !== undefined);
   return { name: NAMES[0], ...first };
 }
 
-/** The expected nodes by Service. */
+/** The name of each Service's leader, by the Service's name. */
 export function nodesOf(leaders: Leaders): Map<string, string> {
   return new Map([...leaders].map(([name, { node }]) => [name, node]));
 }
 
 /**
- * Waits until other nodes lead and answer for all Services that this node led. The other Services
- * must not have moved.
+ * Waits until other nodes lead and answer for all Services that the node `victim` led, and returns
+ * the new leaders. Fails if any other Service has moved.
  */
 export async function expectMovedFrom(lab: Lab, before: Leaders, victim: string): Promise<Leaders> {
   const after = await eventually(
@@ -112,7 +118,10 @@ export async function expectMovedFrom(lab: Lab, before: Leaders, victim: string)
   return after;
 }
 
-/** Sends ARP requests for an address all the time, starting when its leader has answered. */
+/**
+ * Starts to send ARP requests for a VIP continuously, and to record the replies. Returns when the
+ * VIP's leader has answered.
+ */
 export async function watchAnswers(lab: Lab, { address, node }: Leadership): Promise<AnswerWatch> {
   const watch = await AnswerWatch.start(lab, address);
   await eventually(() => expectAnswerFrom(lab, address, node), {
@@ -122,28 +131,32 @@ export async function watchAnswers(lab: Lab, { address, node }: Leadership): Pro
   return watch;
 }
 
-/** A move of an address. */
+/**
+ * The move of a VIP from one node to another that a test expects. `what` names its cause in the
+ * output.
+ */
 export interface Move {
   readonly what: string;
   readonly from: string;
   readonly to: string;
   /**
-   * Maximum silence of a speaker. It distinguishes Herald's failure detector from memberlist's
-   * suspicion, which takes more than five seconds.
+   * The longest time without an ARP reply that passes. The default of 4 s distinguishes Herald's
+   * failure detector from memberlist's, which takes more than five seconds.
    */
   readonly longestGapMs?: number;
 }
 
 /**
- * In a handover, the old leader answers until it receives the claim of its successor. A lost claim
- * is repaired after the next probe, which takes less than this time.
+ * The longest time for which two nodes may both answer for a VIP. In a handover, the old leader
+ * answers until it receives the claim of its successor. A lost claim is repaired after the next
+ * probe, which takes less than this time.
  */
 const MAX_OVERLAP_MS = 1000;
 
 /**
- * The address moved from one node to another, once. Another node may have claimed it for a moment,
- * because two equal nodes can do this at the same time. Prints how long no node answered, and how
- * long two did.
+ * Asserts that the recorded ARP replies show exactly one move of the VIP, between the given nodes.
+ * A third node may have answered for a moment, because two nodes can claim a VIP at the same time.
+ * Prints for how long no node answered, and for how long two did.
  */
 export async function expectOneMove(
   lab: Lab,
@@ -166,8 +179,9 @@ export async function expectOneMove(
 }
 
 /**
- * The same node answered all the time, without a long gap. A proxy responder answers as soon as
- * the failure detector suspects the speaker.
+ * Asserts that all recorded ARP replies have this node's MAC address, and that no gap lasted two
+ * seconds. That is also true while the node's speaker is down, because a proxy responder answers as
+ * soon as the failure detector suspects the speaker.
  */
 export async function expectNoMove(
   lab: Lab,
@@ -182,7 +196,7 @@ export async function expectNoMove(
   assert.ok(seen.longestGapMs < 2000, `${seen.longestGapMs} ms without an answer`);
 }
 
-/** The nodes that answered, with the first answer of each in milliseconds. */
+/** Lists the nodes that answered, and when each began to, for the message of a failed assertion. */
 async function answerersOf(lab: Lab, { macChanges }: AnswersSeen): Promise<string> {
   const nodes = new Map(
     await Promise.all(

@@ -1,16 +1,15 @@
 /**
- * Sends small datagrams of garbage. Prints `{ sent }`, the number so far, every second. Ends with
- * its standard input.
+ * Floods a UDP port with small datagrams of random bytes. Every second, it prints `{ sent }`, the
+ * number of datagrams so far. It exits when its standard input closes.
  *
- * Usage: `node flood-program.ts ADDRESS PORT RATE`, where RATE is the number per
- * second.
+ * Usage: `node flood-program.ts ADDRESS PORT RATE`, where RATE is in datagrams per second.
  */
 import { randomBytes } from "node:crypto";
 import { setPriority } from "node:os";
 import { openUdpSocket } from "../../../speaker/linux/sockets/udp-socket.ts";
 import { SysError } from "../../../speaker/linux/sys-error.ts";
 
-/** What the program prints. */
+/** The line that the program prints every second: how many datagrams it has sent so far. */
 export interface FloodProgress {
   readonly sent: number;
 }
@@ -38,7 +37,7 @@ function send(): void {
   try {
     socket.send(randomBytes(SIZE), to);
   } catch (error) {
-    // The queue is full.
+    // The socket's send queue is full. Losing this datagram doesn't matter.
     if (!(error instanceof SysError)) throw error;
   }
 }

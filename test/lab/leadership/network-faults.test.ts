@@ -21,14 +21,23 @@ import type { FloodProgress } from "./flood-program.ts";
 const NODES = 4;
 const ADDRESSES = 30;
 const SILENCES = 6;
-/** Shortest and longest silence of the switch. */
+/** The shortest and the longest time for which the switch drops all frames. */
 const SILENCE_MS = { from: 200, to: 900 } as const;
-/** Longer than any reaction to a silence. */
+/**
+ * How long the test waits for a wrong reaction, such as a failover. It's longer than the speakers
+ * need to react to an outage of the switch.
+ */
 const REACTION_MS = 1500;
-/** Services that are created during a fault, when the speakers must agree on their leaders. */
+/**
+ * The number of Services that are created during a fault, so that the speakers must agree on new
+ * leaders despite the fault.
+ */
 const NEW_ADDRESSES = 10;
 const PORT = 7947;
-/** Datagrams per second. Refusing them takes a large part of a core. */
+/**
+ * The number of invalid datagrams per second. Rejecting this many takes a speaker a large part of a
+ * core.
+ */
 const FLOOD_RATE = 20_000;
 const FLOOD = 60_000;
 
@@ -100,7 +109,8 @@ describeOnLab(
 
     test("port 7947 is closed: a hung speaker's VIP fails over, and has one leader", async () => {
       await lab().dropMatching([`udp dport ${PORT}`, `tcp dport ${PORT}`]);
-      // When each speaker is alone, only ARP probes can tell that a leader is gone.
+      // Wait until no speaker knows another one. Then only ARP probes can show that a leader is
+      // gone.
       for (const node of speakersOf(lab())) await expectMembers(lab(), [node]);
       const address = await expectAddress(lab(), "svc0");
       const first = await answeringLeader(lab(), "svc0", address);
@@ -113,13 +123,16 @@ describeOnLab(
       await expectAnswersMatchStatus(lab(), ["svc0"]);
     });
 
-    /** New addresses get one leader each, like all others. */
+    /** Creates more Services, and waits until each VIP, old or new, has exactly one leader. */
     async function expectConvergence(): Promise<void> {
       await lab().apply(services((await addressesOfAll(lab())).size, NEW_ADDRESSES));
       await expectOneLeader(lab());
     }
 
-    /** Some speaker writes this warning, and has the metric. */
+    /**
+     * Waits until a speaker has logged this warning, and counts unreachable speakers in its
+     * metrics.
+     */
     async function expectPortReported(warning: RegExp): Promise<void> {
       const warned = (node: string): boolean =>
         warning.test(readFileSync(join(lab().logFolder, `speaker-${node}.log`), "utf8"));
@@ -187,7 +200,10 @@ async function expectOneLeader(
   return check();
 }
 
-/** The leaders, and how often any node took an address or was found dead. */
+/**
+ * The leader of each VIP, and how often the speakers have taken a VIP or declared a member dead. It
+ * stays equal if nothing has moved.
+ */
 async function stateOf(lab: Lab): Promise<unknown> {
   return {
     leaders: await leadersOf(lab),

@@ -102,7 +102,8 @@ describeOnLab(
           ),
         { ...WITHIN, what: "node1 reports the other key" },
       );
-      // They don't exchange messages, so only conflict detection keeps one leader per VIP.
+      // Speakers with different keys can't exchange messages, so only conflict detection with ARP
+      // probes keeps one leader per VIP.
       for (const name of NAMES) {
         const address = await addressOfService(lab(), name);
         await eventually(
@@ -123,7 +124,8 @@ describeOnLab(
       expectErrors(lab(), "membershipRefused");
       const env = { METALLB_ML_SECRET_KEY_PATH: "/nowhere" };
       await lab().stopHerald();
-      // The backend's speaker replaces the one that never gets Ready.
+      // `startHerald` waits for as many Ready speakers as there are nodes. node3's speaker never
+      // becomes Ready, but the one on the host `backend` makes up the number.
       await lab().startHerald({
         controllers: 1,
         speakerOverrides: {

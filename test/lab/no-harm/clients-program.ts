@@ -1,6 +1,7 @@
 /**
- * Clients that are bound to one pod. Each source IP has one UDP flow, and one sticky session over
- * new TCP connections. Prints an `Answer` for each answer, and ends with its standard input.
+ * Clients that should each stay with one pod. Each source IP has one UDP flow, and one session with
+ * ClientIP affinity over new TCP connections. The program prints an `Answer` for each reply, and
+ * exits when its standard input closes.
  *
  * Usage: `node clients-program.ts STICKY_IP UDP_IP SOURCE_IP...`
  */
@@ -9,6 +10,10 @@ import { get } from "node:http";
 import { json } from "node:stream/consumers";
 import type { BackendAnswer } from "../../../lab/kubelet/backend-server.ts";
 
+/**
+ * A line of the program's output: the pod that answered the TCP session or the UDP flow of a source
+ * IP.
+ */
 export interface Answer {
   readonly kind: "session" | "flow";
   readonly source: string;
@@ -43,5 +48,8 @@ function print(kind: Answer["kind"], source: string, answer: unknown): void {
   console.log(JSON.stringify({ kind, source, pod: (answer as BackendAnswer).pod }));
 }
 
-/** Requests fail while a node pauses. Only who answers matters. */
+/**
+ * Ignores a failed request. Requests fail while a node pauses, and the test only checks which pod
+ * answers.
+ */
 function ignore(): void {}

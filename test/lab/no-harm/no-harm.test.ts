@@ -1,4 +1,7 @@
-/** Where Herald guesses, a wrong guess must be cheap. `bench/no-harm.ts` compares with MetalLB. */
+/**
+ * Herald can mistake a paused node for one that is down. This test checks that such a mistake costs
+ * ordinary workloads nothing. `bench/no-harm.ts` runs the same events with MetalLB.
+ */
 import assert from "node:assert/strict";
 import { onTestFinished, test } from "vitest";
 import { whyNoLab } from "../../../lab/lab.ts";
@@ -21,7 +24,8 @@ test("pauses, a stall, restarts, and a new node cost no pod, session, or VIP", a
     silentVips: [],
   });
 
-  // Herald did take the pauses for failures, and marked only the stateless Deployment.
+  // Check that Herald did mistake the pauses for failures, and that it marked only pods of the
+  // stateless Deployment `front` as not ready.
   const path = "--output=jsonpath={.items[*].involvedObject.name}";
   const marked = await testbed.lab.kubectl([
     "get",

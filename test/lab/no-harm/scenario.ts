@@ -15,15 +15,20 @@ import type { Testbed } from "../situations/fixture/testbed.ts";
 import type { Answer } from "./clients-program.ts";
 import { services, VIPS, workloads } from "./workloads.ts";
 
-/** What is worse afterwards than before. */
+/** The damage that the events did to the workloads. All lists are empty if there was none. */
 export interface Harm {
   /** Pods of the original nodes that are gone, or new. */
   readonly changedPods: readonly string[];
-  /** Pods that weren't ready at some time, so that their name left the headless Service. */
+  /**
+   * The StatefulSet's pods that weren't ready at some time, so that their DNS name left the
+   * headless Service.
+   */
   readonly withdrawnNames: readonly string[];
-  /** The source IPs of sticky clients, and of UDP flows, that didn't keep their pod. */
+  /** The source IPs of the sessions with ClientIP affinity that reached more than one pod. */
   readonly movedSessions: readonly string[];
+  /** The source IPs of the UDP flows that reached more than one pod. */
   readonly movedFlows: readonly string[];
+  /** The VIPs that don't answer HTTP requests at the end. */
   readonly silentVips: readonly string[];
 }
 
@@ -36,7 +41,10 @@ const SOURCES = Array.from({ length: 24 }, (_, index) => `172.20.9.${index + 1}`
 const PAUSE_MS = 5_000;
 const BUDGET = { timeoutMs: 90_000 };
 
-/** Needs a new testbed. */
+/**
+ * Deploys the workloads, runs all events, and returns the damage. The testbed must be new, because
+ * the function doesn't clean up.
+ */
 export async function playScenario(testbed: Testbed): Promise<Harm> {
   const { lab } = testbed;
   const newNode = await removeNode(lab);
@@ -78,7 +86,7 @@ async function removeNode(lab: Lab): Promise<string> {
   const node = JSON.parse(await lab.kubectl(["get", "node", NEW_NODE, "--output=json"]));
   await lab.powerOff(NEW_NODE);
   await lab.kubectl(["delete", "node", NEW_NODE]);
-  // Kubernetes does this too, a minute later.
+  // Delete the node's pods at once. Kubernetes would do the same a minute later.
   const pods = ["pods", "--all-namespaces", `--field-selector=spec.nodeName=${NEW_NODE}`];
   await lab.kubectl(["delete", ...pods, "--force"]);
   return JSON.stringify({ ...node, metadata: { name: NEW_NODE, labels: node.metadata.labels } });
@@ -103,7 +111,10 @@ async function deploy(lab: Lab): Promise<void> {
   assert.deepEqual(await findSilentVips(lab), []);
 }
 
-/** The clients reach the cluster IPs through node1's kube-proxy. */
+/**
+ * Starts the clients with sticky sessions and UDP flows. They reach the cluster IPs through node1's
+ * kube-proxy.
+ */
 async function startClients(testbed: Testbed): Promise<ClientProgram<Answer>> {
   const { lab } = testbed;
   const path = "--output=jsonpath={.items[*].spec.clusterIP}";
@@ -119,7 +130,10 @@ async function startClients(testbed: Testbed): Promise<ClientProgram<Answer>> {
   return clients;
 }
 
-/** As a VM for a backup: the node sends no frames, and its speaker doesn't run. */
+/**
+ * Pauses a node as a hypervisor pauses a VM for a backup: the node sends no frames, and its speaker
+ * doesn't run.
+ */
 async function pauseNode(testbed: Testbed, node: string): Promise<void> {
   await silenceSwitch(testbed.lab.name, [node], PAUSE_MS);
   testbed.signalSpeakers([node], "SIGSTOP");
@@ -129,7 +143,10 @@ async function pauseNode(testbed: Testbed, node: string): Promise<void> {
   await pause(PAUSE_MS);
 }
 
-/** By name and UID of each pod on the original nodes: its condition Ready, and since when. */
+/**
+ * The status and the last transition time of each pod's Ready condition, by "NAME/UID". It covers
+ * the pods on the original nodes.
+ */
 async function podsOf(lab: Lab): Promise<ReadonlyMap<string, string>> {
   const ready = '.status.conditions[?(@.type=="Ready")]';
   const fields = `{.metadata.name}/{.metadata.uid} {${ready}.status}/{${ready}.lastTransitionTime}`;

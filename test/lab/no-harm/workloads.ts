@@ -2,6 +2,7 @@
 import { BACKEND_IMAGE } from "../../../lab/images.ts";
 import { READY_ANNOTATION } from "../../../lab/kubelet/pods.ts";
 
+/** The VIP of each workload that has a LoadBalancer Service. */
 export const VIPS = { front: "172.20.250.1", edge: "172.20.250.2", db: "172.20.250.3" } as const;
 
 const replicas = 3;
@@ -9,7 +10,11 @@ const SURGE = { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } };
 const HTTP = { name: "http", port: 80, targetPort: 8080 };
 const UDP = { name: "udp", port: 81, targetPort: 8081, protocol: "UDP" };
 
-/** @param isBroken the pods of `front`, `edge`, and `db` get a template that never becomes ready */
+/**
+ * The manifests of three Deployments, a DaemonSet, and a StatefulSet.
+ *
+ * @param isBroken gives `front`, `edge`, and `db` a pod template that never becomes ready
+ */
 export function workloads({ isBroken }: { readonly isBroken: boolean }): object[] {
   const annotations = isBroken ? { [READY_ANNOTATION]: "false" } : {};
   return [
@@ -21,6 +26,10 @@ export function workloads({ isBroken }: { readonly isBroken: boolean }): object[
   ];
 }
 
+/**
+ * The manifests of the workloads' Services: three LoadBalancers, a headless one, one with ClientIP
+ * affinity, and one for UDP.
+ */
 export function services(): object[] {
   return [
     ...Object.entries(VIPS).map(([app, loadBalancerIP]) =>

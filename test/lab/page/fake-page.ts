@@ -13,6 +13,10 @@ import type { KubeObject } from "../../../lib/kube/objects.ts";
 import { systemClock as clock } from "../../../lib/runtime/clock.ts";
 import { buildPage } from "../../../scripts/build-plugin.ts";
 
+/**
+ * The server of the live map (the kubectl plugin's web page), backed by a fake API client whose
+ * objects a test can change.
+ */
 export class FakePage {
   readonly server: PageServer;
   readonly #client: FakeKubeClient;
@@ -22,6 +26,7 @@ export class FakePage {
     this.#client = client;
   }
 
+  /** Builds the page, and serves it for this fake cluster on a free port. */
   static async start(cluster: FakeCluster, playground?: Playground): Promise<FakePage> {
     const client = new FakeKubeClient();
     const snapshot = fakeCluster(cluster);

@@ -1,4 +1,4 @@
-/** The map in a real browser. The cluster is a fake, so that it can have any size. */
+/** Tests the live map in a real browser. The cluster is a fake, so that it can have any size. */
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { type FakeCluster, fakeCluster } from "../../../cli/page/cluster-fake.ts";
@@ -39,7 +39,7 @@ describe.skipIf(reason !== undefined)(
       return expect.poll(read, { timeout: 60_000 });
     }
 
-    /** Starts to count the chips that fly to another node, in `window.flights`. */
+    /** Counts, in `window.flights`, the animations that move a VIP's chip to another node. */
     async function countFlights(): Promise<void> {
       await page.evaluate(`{
       window.flights = 0;
@@ -97,7 +97,7 @@ describe.skipIf(reason !== undefined)(
     test("works by keyboard, and without motion", async () => {
       await open(SMALL);
       await page.prefer("prefers-reduced-motion", "reduce");
-      // Search, two routers, and the first node.
+      // Tab through the search field and the two routers, to the first node.
       for (let tabs = 0; tabs < 4; tabs++) await page.press("Tab");
       await page.press("ArrowRight");
       await page.press("Tab");

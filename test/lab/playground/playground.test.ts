@@ -1,4 +1,4 @@
-/** `npm start`, from the command to the failover, the live map, and the end. */
+/** Tests the playground that `npm start` runs: its failover, its live map, and its cleanup. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { existsSync, globSync, readFileSync } from "node:fs";
@@ -12,7 +12,10 @@ import { MapPage } from "../../../lab/playground/map-page.ts";
 import { NpmStart } from "../../../lab/playground/npm-start.ts";
 import { cacheFolder } from "../../../lab/programs.ts";
 
-/** Runs a command with another user ID and without capabilities, but with access to our files. */
+/**
+ * A prefix that runs a command with a user ID other than root's and without capabilities, but with
+ * access to the checkout.
+ */
 const AS_USER = ["unshare", "--user", "--map-user=1000", "--map-group=1000"] as const;
 
 const reason = whyNoLab() ?? whyNoBrowser();
@@ -80,7 +83,10 @@ async function pullThePlug(map: MapPage): Promise<void> {
   await map.waitForLeader();
 }
 
-/** Starts the command. `processes` lists the command lines of all that descend from it. */
+/**
+ * Starts the command. The returned function `processes` lists the command lines of all its
+ * descendants that still run.
+ */
 function run(command: readonly [string, ...string[]]): {
   start: NpmStart;
   processes: () => string[];

@@ -17,11 +17,18 @@ import { describeOnLab } from "../describe-on-lab.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 
 const POOL = ["172.20.250.10-172.20.250.99", "fd00:20::2010-fd00:20::2099"];
-/** As users of Cilium set it. The forwarding probe must not depend on it. */
+/**
+ * Environment variables that point Herald to the API server's own address instead of its cluster
+ * IP, as users of Cilium do. The speaker's check that kube-proxy forwards a VIP must work with them
+ * too.
+ */
 const REAL_API_SERVER = { KUBERNETES_SERVICE_HOST: "172.20.0.2", KUBERNETES_SERVICE_PORT: "6443" };
 const HERALD = { controllers: 1, controllersOnBackend: true, env: REAL_API_SERVER };
 
-/** Like Calico's BIRD on node1, and its router. */
+/**
+ * The configuration of a BIRD on node1 that peers with the router, as Calico's does. `ROUTER_BIRD`
+ * configures that router.
+ */
 const NODE_BIRD = `router id 172.20.0.11;
 protocol device {}
 protocol static { ipv4; route 10.244.1.0/24 blackhole; }
@@ -44,7 +51,10 @@ describeOnLab(
     herald: HERALD,
   },
   (lab) => {
-    /** The last byte of the next Service's address. A second try needs new Services. */
+    /**
+     * The last byte of the next Service's address. Each Service gets a new one, because a retried
+     * test needs new Services.
+     */
     let next = 10;
 
     /** Creates a Service for the pods of `web`, with one address unless `isDualStack`. */
@@ -64,7 +74,10 @@ describeOnLab(
       return exposed;
     }
 
-    /** Stands for a data plane that the forwarding probe can't see, such as Cilium's. */
+    /**
+     * Creates a Service that plain DNAT rules forward. They imitate a data plane such as Cilium's,
+     * which the speaker's check of kube-proxy's forwarding can't see.
+     */
     async function exposeWithoutKubeProxy(): Promise<Exposed> {
       for (const [node, pod] of await podAddresses(lab())) {
         const match = `-d 172.20.250.${next} -p tcp`;
@@ -150,7 +163,8 @@ describeOnLab(
     });
 
     test("a NetworkPolicy that admits only the LAN doesn't delay a failover", async () => {
-      // The policy controller of k3s also filters what the node sends from a foreign address.
+      // Imitate the NetworkPolicy controller of k3s. It also filters packets that the node itself
+      // sends, if their source address isn't one of the node's.
       const foreign = "! -s 172.20.0.0/16 -m addrtype ! --src-type LOCAL -j REJECT";
       for (const chain of ["OUTPUT", "FORWARD"]) {
         await addRule(lab(), `${chain} -d 10.244.0.0/16 ${foreign}`);
@@ -250,7 +264,10 @@ async function untilServed(lab: Lab, { name, vip }: Exposed, except?: string): P
   return leader;
 }
 
-/** Turns the leader off until the test ends. */
+/**
+ * Turns the leader off until the test ends. Asserts that another node serves the VIP, and that no
+ * speaker timed out while it waited for kube-proxy.
+ */
 async function expectFailoverWithoutWait(lab: Lab, exposed: Exposed): Promise<void> {
   const leader = await untilServed(lab, exposed);
   const others = lab.nodes.filter((node) => node !== leader);
@@ -282,7 +299,10 @@ async function removeKubeProxy(lab: Lab): Promise<void> {
   }
 }
 
-/** Starts speakers that have no Services, and have seen no timeouts. */
+/**
+ * Deletes all Services and restarts Herald, so that the speakers forget their earlier timeouts
+ * while waiting for kube-proxy.
+ */
 async function restartHerald(lab: Lab): Promise<void> {
   await lab.kubectl(["delete", "services", "--field-selector=metadata.name!=kubernetes"]);
   await lab.stopHerald();

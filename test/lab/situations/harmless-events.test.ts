@@ -1,4 +1,7 @@
-/** `HERALD_ROUNDS` sets the number of seeds for each mode, and `HERALD_SEED` the first. */
+/**
+ * Tests that everyday changes in a cluster break no connection. `HERALD_ROUNDS` sets the number of
+ * seeds to try in each mode, and `HERALD_SEED` the first seed.
+ */
 import assert from "node:assert/strict";
 import { test } from "vitest";
 import { seeds } from "../../seed.ts";

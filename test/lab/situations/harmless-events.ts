@@ -1,4 +1,8 @@
-/** Events that break nothing. A round has one of each kind. Its seed sets times and details. */
+/**
+ * Everyday changes in a cluster that must break no connection, such as a reapplied manifest or a
+ * restart of the controller. Each run has one event of each kind. Its seed determines their times
+ * and details.
+ */
 import { eventually } from "../../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
@@ -13,7 +17,7 @@ import { oneOf, pick } from "./fixture/random-choice.ts";
 import { WEB } from "./fixture/testbed.ts";
 import type { Situation } from "./situation.ts";
 
-/** Returns the event that reverts it, if there is one. */
+/** Makes one change in the cluster. Returns a function that reverts the change, if it needs one. */
 type HarmlessEvent = (fixture: SituationFixture, random: Random) => Promise<Revert | undefined>;
 type Revert = () => Promise<unknown>;
 
@@ -29,11 +33,17 @@ const EVENTS: readonly HarmlessEvent[] = [
 /** In layer 2 mode, the IPv6 VIPs start with this prefix. At first, no node is in its subnet. */
 const IPV6_PREFIX = "2001:db8::";
 
-/** Longer than speakers wait before they act on a Node that is NotReady. */
+/**
+ * How long one Node stays NotReady. It's longer than the 15 s that speakers wait before they act on
+ * a Node's readiness.
+ */
 const NOT_READY_MS = 18_000;
 const IN_HERALD = ["-n", HERALD_NAMESPACE];
 
-/** By resource, the defaults that the API server doesn't fill in. */
+/**
+ * For each mode and resource, the optional fields that the API server doesn't fill in, with their
+ * default values. Writing them out must have no effect.
+ */
 const DEFAULTS: Readonly<Record<Mode, Readonly<Record<string, object>>>> = {
   layer2: {
     "l2advertisement/situation": {
@@ -58,7 +68,10 @@ const DEFAULTS: Readonly<Record<Mode, Readonly<Record<string, object>>>> = {
   },
 };
 
-/** While one Node is NotReady, the other events happen and are reverted, so that they overlap. */
+/**
+ * A situation in which one Node is NotReady but still forwards. Meanwhile, all other harmless
+ * events happen at random times and are reverted, so that they overlap.
+ */
 export function harmlessSituation(seed: number, mode: Mode): Situation {
   const situation: Situation = {
     name: `seed ${seed}`,
@@ -69,7 +82,8 @@ export function harmlessSituation(seed: number, mode: Mode): Situation {
       const events = EVENTS.map((event) =>
         play(event, fixture, seededRandom(random.next() * 2 ** 32)),
       );
-      // The fixture must not be undone while an event still runs.
+      // Wait for all events, even if one fails: the fixture must not be undone while an event still
+      // runs.
       const all = [...events, beNotReady(fixture, node, NOT_READY_MS)];
       await Promise.allSettled(all);
       await Promise.all(all);
@@ -98,19 +112,28 @@ async function play(
   await revert?.();
 }
 
-/** kubectl fails if Herald or another event changes or deletes an object at the same time. */
+/**
+ * Runs kubectl until it succeeds. It fails if Herald or another event changes or deletes the same
+ * object at the same time.
+ */
 function retry(lab: Lab, args: readonly string[], input = ""): Promise<string> {
   const what = `kubectl ${args.join(" ")}`;
   return eventually(() => lab.kubectl(args, { input }), { timeoutMs: SETUP_MS, what });
 }
 
-/** Asks only for the IPv4 VIPs, because the host that asks isn't in the subnet of the others. */
+/**
+ * The nodes that lead an IPv4 VIP. The IPv6 VIPs are left out, because the host that sends the
+ * requests isn't in their subnet.
+ */
 async function leadingNodes(fixture: SituationFixture): Promise<string[]> {
   const leaders = await fixture.leaders(fixture.vips.filter((vip) => !vip.startsWith(IPV6_PREFIX)));
   return [...new Set(leaders.values())].toSorted();
 }
 
-/** As GitOps tools do. `replace` also removes the annotations that Herald has added. */
+/**
+ * Applies all manifests again without a change, as GitOps tools do. `kubectl replace` also removes
+ * the annotations that Herald has added.
+ */
 async function applyUnchanged(fixture: SituationFixture, random: Random): Promise<undefined> {
   const verb = oneOf(random, ["apply", "apply --server-side --force-conflicts", "replace"]);
   const input = fixture.manifests() + (fixture.mode === "bgp" ? bgpManifests("default") : "");
@@ -146,7 +169,10 @@ async function editMetadata({ lab }: SituationFixture, random: Random): Promise<
   return () => edit("example.org/team-");
 }
 
-/** They get a pool of their own, which the fixture's advertisement selects too. */
+/**
+ * Creates more Services. They get a pool of their own, which the fixture's advertisement selects
+ * too.
+ */
 async function addOtherServices(fixture: SituationFixture, random: Random): Promise<Revert> {
   const { lab, mode } = fixture;
   const cidr = mode === "bgp" ? "192.168.11.0/24" : "172.20.251.0/24";
@@ -163,8 +189,9 @@ async function addOtherServices(fixture: SituationFixture, random: Random): Prom
 }
 
 /**
- * The nodes get an address in the subnet of the IPv6 VIPs one by one, and lose it one by one. The
- * pauses are longer than the delays that speakers have for a new link and for a lost one.
+ * Gives the nodes an address in the subnet of the IPv6 VIPs, one after another. Reverting removes
+ * the addresses in the same way. The pauses between the nodes are longer than the delays with which
+ * speakers react to a new link and to a lost one.
  */
 async function joinSubnet(fixture: SituationFixture, random: Random): Promise<Revert> {
   const { nodes } = fixture.lab;
@@ -185,7 +212,10 @@ function leaveSubnet(fixture: SituationFixture, node: string): Promise<void> {
   return fixture.shell(node, `ip -6 addr flush dev eth0 to ${IPV6_PREFIX}/64`);
 }
 
-/** The lab's controllers use their host's ports, so a new pod must wait for the old one's end. */
+/**
+ * Replaces the controller's pods. It scales to zero first, because the lab's controllers use their
+ * host's ports, so a new pod can't start beside the old one.
+ */
 async function restartControllers({ lab }: SituationFixture): Promise<undefined> {
   const selector = "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller";
   const deployment = ["deployment/controller", ...IN_HERALD];

@@ -1,4 +1,8 @@
-/** `HERALD_ROUNDS` runs only random faults, with this many seeds. `HERALD_SEED` sets the first. */
+/**
+ * Tests that Herald reports the truth about users' mistakes, and that it recovers from random
+ * faults. With `HERALD_ROUNDS`, only the random faults run, with that many seeds. `HERALD_SEED`
+ * sets the first seed.
+ */
 import { test } from "vitest";
 import { seeds } from "../../seed.ts";
 import { expectAlertsAgree } from "../doctor/alerts.ts";
@@ -15,7 +19,7 @@ describeOnTestbed(
   { name: "mistakes", nodes: NODES },
   (testbed, checker) => {
     for (const situation of ROUNDS === undefined ? MISTAKES : []) {
-      test(`Herald's word is true, ${situation.name}: ${situation.title}`, async () => {
+      test(`the reported state is true, ${situation.name}: ${situation.title}`, async () => {
         const whenSettled = (): Promise<void> => expectAlertsAgree(testbed().lab);
         const options = { budgetMs: BUDGET_MS, checker: checker(), whenSettled };
         expectRecovered(await runSituation(testbed(), situation, options));

@@ -1,6 +1,6 @@
 /**
- * Mistakes and faults that no load balancer can repair, or that only look like one. Herald must say
- * what is true about them. The benchmark doesn't run these.
+ * Situations that test what Herald reports, rather than how it recovers. The benchmark doesn't run
+ * them.
  */
 import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
@@ -15,6 +15,10 @@ const ONE_SERVICE = { count: 1, ipv4Only: true };
 const HTTP = { name: "http", port: 80, targetPort: 8080 };
 const DNS = { name: "dns", port: 53, targetPort: 8081, protocol: "UDP" };
 
+/**
+ * Mistakes and faults that no load balancer can repair, and setups that only look like a fault.
+ * `findings` lists what `kubectl herald doctor` must report about each.
+ */
 export const MISTAKES: readonly Situation[] = [
   {
     name: "local-behind-firewall",
@@ -124,7 +128,10 @@ async function setPorts(fixture: SituationFixture, ports: readonly object[]): Pr
   await patch(ports);
 }
 
-/** Removes Herald's additions from the CRD of ServiceL2Status. */
+/**
+ * Removes Herald's additional status fields from the CRD of ServiceL2Status, so that it's like
+ * MetalLB's.
+ */
 async function useCrdOfMetalLb(fixture: SituationFixture): Promise<void> {
   const patch = (operations: readonly object[]): Promise<string> =>
     fixture.lab.kubectl([
@@ -143,7 +150,10 @@ async function useCrdOfMetalLb(fixture: SituationFixture): Promise<void> {
   );
 }
 
-/** The node keeps its routes, because it never lacks an address in the subnet. */
+/**
+ * Replaces a node's IPv4 address. The new address is added first, because the kernel would delete
+ * the node's routes if it had no address in the subnet.
+ */
 async function replaceAddress(
   fixture: SituationFixture,
   node: string,

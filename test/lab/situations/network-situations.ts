@@ -17,9 +17,11 @@ import {
 import type { Situation } from "./situation.ts";
 
 const LOCAL_APP = "local";
+/** Spec fields for a Service with the traffic policy Local. `deployLocalApp` starts its pod. */
 export const LOCAL_SERVICE = { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } };
 const ONLY_NODE1 = { nodeSelectors: [nodeNamed("node1")] };
 
+/** The situations with an unusual network, such as ARP suppression, proxy ARP, or a bond. */
 export const NETWORK_SITUATIONS: readonly Situation[] = [
   {
     name: "arp-suppression",
@@ -33,7 +35,8 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     },
     async fault(fixture) {
       await fixture.testbed.undeploy(LOCAL_APP);
-      // The VIP has no leader for a while, so there is no handover.
+      // Leave the VIP without a pod, and so without a leader, for a while. The next leader then
+      // gets it without a handover.
       await pause(2000);
       fixture.startClock();
       await fixture.testbed.deploy(LOCAL_APP, "node2");
@@ -100,7 +103,8 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     async network(fixture) {
       await addVipsToAllNodes(fixture);
       await deployLocalApp(fixture, "node2");
-      // The kernel of a node without the pod has answered first. Only a leader corrects that.
+      // Pretend that the kernel of node1, which has no pod, answered the client first. Only an
+      // announcement of the leader corrects that entry.
       const entry = `lladdr ${await fixture.lab.nodeMac("node1")} dev eth0 nud reachable`;
       await fixture.shell(CLIENT, ...fixture.vips.map((vip) => `ip neigh replace ${vip} ${entry}`));
     },
@@ -110,12 +114,14 @@ export const NETWORK_SITUATIONS: readonly Situation[] = [
     title: "A node loses power, with IPVS without `strictARP` (imitated)",
     mayCut: "all",
     findings: ["warning NodeDown"],
-    // The imitation has the VIPs on lo. Herald doesn't warn about those on kube-ipvs0.
+    // This imitation of IPVS puts the VIPs on lo, which causes these warnings. Herald doesn't warn
+    // about the VIPs that real IPVS puts on kube-ipvs0.
     toleratedOfNetwork: ["warning UnexpectedARPReply", "warning NodeAddressInPool"],
     services: { ipv4Only: true },
     network: addVipsToAllNodes,
     async fault(fixture) {
-      // Kernels serve the client before the speakers have elected leaders.
+      // The nodes' kernels answer ARP for the VIPs, so the client is served before the speakers
+      // have elected leaders. Give them time for that.
       await pause(3000);
       const cached = await cachedHosts(fixture.lab, fixture.vips);
       await powerOff(fixture, mostFrequent([...cached.values()]));

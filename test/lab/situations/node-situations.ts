@@ -21,8 +21,10 @@ import { addAddresses } from "./fixture/networks.ts";
 import { WEB } from "./fixture/testbed.ts";
 import type { Expectation, Situation } from "./situation.ts";
 
+/** The label with which Kubernetes excludes a Node from load balancers. */
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
+/** The layer 2 situations in which a node loses power, is partitioned, or stops forwarding. */
 export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "power-loss",
@@ -81,7 +83,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     name: "partition",
     title: "The leader is cut off from all other hosts",
     mayCut: "busiest node",
-    // The lab's kubelet doesn't use the switch, so it keeps renewing the node's Lease.
+    // The finding isn't NodeDown, because the lab's kubelet doesn't use the switch, and so keeps
+    // renewing the node's Lease.
     findings: ["warning NodeUnreachable"],
     fault: async (fixture) => split(fixture, [await fixture.busiestNode()]),
   },
@@ -91,14 +94,16 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     mayCut: "all",
     findings: ["warning NodeDown"],
     async fault(fixture) {
-      // The gratuitous ARPs of the first election would repair the router's cache by chance.
+      // Wait until the gratuitous ARPs of the first election have ended. They would repair the
+      // router's cache by chance, and hide a missing announcement.
       await pause(28_000);
       const [node = ""] = fixture.nodesExcept(await fixture.busiestNode());
       const side = [node, CLIENT, BACKEND_HOST];
       const healOutbound = await dropFrom(fixture, side);
       const healInbound = await dropTo(fixture, side);
       await untilClientUses(fixture, node);
-      // The node yields before the other leaders can notice that it was their rival.
+      // Heal one direction first. The node then gives up the VIPs before the other leaders can
+      // notice that it led them too.
       await healInbound();
       await pause(2000);
       await healOutbound();
@@ -111,7 +116,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-nothing",
     title: "The leader sends, but receives nothing",
-    // A deaf node announces all VIPs once, and their leaders correct that a moment later.
+    // A node that receives nothing announces all VIPs once, and their leaders correct that a moment
+    // later. So any connection can break.
     mayCut: "all",
     findings: ["warning NodeUnreachable"],
     async fault(fixture) {
@@ -171,7 +177,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
       const node = await fixture.busiestNode();
       const addresses = Array.from({ length: 70 }, (_, index) => `172.20.255.${index + 1}`);
       await addAddresses(fixture, { node, device: "eth0" }, addresses);
-      // The speaker notices the addresses first.
+      // Let the speaker notice the new addresses before the node is excluded.
       await pause(3000);
       fixture.onUndo(() => fixture.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}-`]));
       await fixture.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}=`]);
@@ -205,7 +211,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
     title: "A node with 100 VIPs loses power, and each VIP is taken once",
     mayCut: "busiest node",
     findings: ["warning NodeDown"],
-    // The busiest of three nodes has at least a third of the 300 VIPs.
+    // 150 dual-stack Services have 300 VIPs, so the busiest of three nodes leads at least 100.
     services: { count: 150 },
     async fault(fixture) {
       const leader = await fixture.busiestNode();
@@ -214,7 +220,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
       );
       const stopRecording = await recordAnnouncements(fixture.lab);
       fixture.onUndo(stopRecording);
-      // As on busy nodes, the survivors run only half of the time.
+      // The other speakers run only half of the time, as on busy nodes.
       throttle(fixture, fixture.nodesExcept(leader), { pauseMs: 50, runMs: 50 });
       await powerOff(fixture, leader);
       return async () => {
@@ -231,7 +237,10 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   },
 ];
 
-/** Exactly one node answers for each VIP, and it's never this one. */
+/**
+ * Returns a check that exactly one node answers for each VIP, and that this is never the given
+ * node.
+ */
 export function leadsNothing(fixture: SituationFixture, node: string): Expectation {
   return async () => {
     const leaders = await leadersOf(fixture.lab, fixture.vips);
@@ -247,7 +256,10 @@ async function untilClientUses(fixture: SituationFixture, node: string): Promise
   await poll(usesNode, { timeoutMs: SETUP_MS, what: `the client to send all VIPs to ${node}` });
 }
 
-/** Without this, a node that receives nothing stops sending when its own ARP cache expires. */
+/**
+ * Gives a node permanent ARP entries for the other nodes. Without them, a node that receives
+ * nothing also stops sending when its ARP cache expires.
+ */
 async function pinNeighbors(fixture: SituationFixture, node: string): Promise<void> {
   fixture.onUndo(() => fixture.shell(node, "ip neigh flush dev eth0 nud permanent"));
   for (const other of fixture.nodesExcept(node)) {

@@ -1,6 +1,7 @@
 /**
- * Situations in which the application runs on the nodes, so that Herald marks its pods. The kubelet
- * takes 10 seconds to revert a mark, and a mark that outlasts its cause shows as an outage.
+ * Situations in which the application's pods run on the nodes that fail. Herald marks the pods of a
+ * node that is down as not ready. The kubelet takes 10 seconds to revert such a mark, so a mark
+ * that outlasts its cause shows as an outage.
  */
 import { silenceSwitch } from "../../../lab/cluster/link-faults.ts";
 import { HOSTNAME_LABEL } from "../../../lab/kubelet/pods.ts";
@@ -13,6 +14,7 @@ const PAUSE_MS = 2_000;
 const APP = "on-nodes";
 const selector = { app: APP };
 
+/** The situations in which a node with one of the Service's two pods pauses or loses power. */
 export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pod-power-loss",
@@ -89,7 +91,10 @@ export const POD_SITUATIONS: readonly Situation[] = [
   },
 ];
 
-/** One pod on node1, and one on node2. Herald marks no pods without an owner. */
+/**
+ * Runs one pod on node1, and one on node2. Each belongs to a Deployment, because Herald doesn't
+ * mark pods without an owner.
+ */
 async function runPods({ lab }: SituationFixture): Promise<void> {
   const containers = [{ name: "web", image: "lab/backend", ports: [{ containerPort: 8080 }] }];
   for (const nodeName of ["node1", "node2"]) {
@@ -97,7 +102,8 @@ async function runPods({ lab }: SituationFixture): Promise<void> {
     const labels = { ...selector, node: nodeName };
     const template = { metadata: { labels }, spec: { nodeName, containers } };
     const spec = { selector: { matchLabels: labels }, template };
-    // It stays for the next fixture. No other Service selects its pod.
+    // The Deployment stays for later situations. That's harmless, because no other Service selects
+    // its pod.
     await lab.apply(
       JSON.stringify({ apiVersion: "apps/v1", kind: "Deployment", metadata: { name }, spec }),
     );
@@ -105,7 +111,10 @@ async function runPods({ lab }: SituationFixture): Promise<void> {
   }
 }
 
-/** As a VM for a snapshot: the node sends no frame, and its speaker doesn't run. */
+/**
+ * Pauses a node as a hypervisor pauses a VM for a snapshot: the node sends no frame, and its
+ * speaker doesn't run.
+ */
 async function pauseNode({ lab, testbed }: SituationFixture, node: string): Promise<void> {
   await silenceSwitch(lab.name, [node], PAUSE_MS);
   testbed.signalSpeakers([node], "SIGSTOP");

@@ -14,10 +14,10 @@ import type { Mode, SituationFixture } from "./fixture/fixture.ts";
 import { oneOf, pick } from "./fixture/random-choice.ts";
 import { FINDINGS_OF_TESTBED, type Situation } from "./situation.ts";
 
-/** With four nodes, a partition can leave both sides without a quorum. */
+/** The number of nodes. With four, a partition can leave both sides without a quorum. */
 export const NODES = 4;
 
-/** Starts a fault on these nodes. It lasts until the fixture undoes it. */
+/** Starts a fault on these nodes. The fault lasts until the fixture undoes it. */
 type Fault = (fixture: SituationFixture, nodes: readonly string[]) => unknown;
 
 const FAULTS: Readonly<Record<string, Fault>> = {
@@ -58,17 +58,26 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   "node selector": (fixture, nodes) => fixture.selectNodes(nodes),
 };
 
-/** With these, no load balancer can serve the client steadily. */
+/** The faults during which no load balancer can serve the client steadily. */
 const FATAL = ["partition with the client", "partition with the API server", "packet loss"];
-/** These must cut no connection. Other faults may cut those through their nodes. */
+/**
+ * For each mode, the faults that must cut no connection. Any other fault may cut the connections
+ * that go through the nodes that it affects.
+ */
 const HARMLESS: Readonly<Record<Mode, readonly string[]>> = {
   layer2: ["no API server", "no large datagrams", "SIGKILL"],
   bgp: ["no API server", "no large datagrams", "closed port", "little CPU time"],
 };
-/** Time to recover, during the faults and after them. The longest hold of a crash is 4 s. */
+/**
+ * The time that Herald gets to serve the client again, both during the faults and after them. It's
+ * well above the suspicion timeout of 4 s, for which a crashed speaker keeps its VIPs.
+ */
 export const RECOVERY_MS = 20_000;
 
-/** While the client is served, `doctor` can warn about the faulty nodes, but has no error. */
+/**
+ * The findings that `doctor` may have during the faults: warnings about the faulty nodes. It must
+ * have no error while the client is served.
+ */
 const TOLERATED = [
   ...FINDINGS_OF_TESTBED,
   "warning BgpSessionDown",
@@ -78,7 +87,10 @@ const TOLERATED = [
   "warning SpeakersUnreachable",
 ];
 
-/** With this offset, the first six seeds contain 13 of the 16 kinds of faults. */
+/**
+ * A number that is added to each seed. With this value, the first six seeds contain 13 of the 16
+ * kinds of faults.
+ */
 const SEED_OFFSET = 20;
 
 interface Step {
@@ -93,14 +105,18 @@ function leavesOneNode(steps: readonly Step[]): boolean {
   return steps.every(({ name }) => !FATAL.includes(name)) && nodeNames(NODES).some(isIntact);
 }
 
-/** Whether two nodes have no fault, so that one of them can test the leader. */
+/**
+ * Whether at least two nodes have no fault, so that one of them can run the connection test against
+ * the leader.
+ */
 function leavesTester(steps: readonly Step[]): boolean {
   const faulty = steps.flatMap(({ name, nodes }) => (name === "node selector" ? [] : nodes));
   return NODES - new Set(faulty).size >= 2;
 }
 
 function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
-  // A deaf node announces all VIPs once, and their leaders correct that a moment later.
+  // A node that receives nothing announces all VIPs once, and their leaders correct that a moment
+  // later. So any connection can break.
   const receivesNothing = mode === "layer2" && steps.some(({ name }) => name === "no reception");
   if (receivesNothing || !leavesOneNode(steps)) return { mayCut: "all" };
   const through = steps
@@ -112,8 +128,9 @@ function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
 }
 
 /**
- * The faults of this seed. After they end, exactly one node must serve each VIP. Every third seed
- * uses BGP, where all nodes must.
+ * A situation with the random faults of this seed. After the faults end, exactly one node must
+ * answer for each VIP. Every third seed uses BGP instead, and then the router must use all nodes
+ * again.
  */
 export function randomSituation(seed: number, checker: () => Checker): Situation {
   const random = seededRandom(seed + SEED_OFFSET);
@@ -151,7 +168,10 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
   return mode === "bgp" ? behindRouter(situation, { peer: "guide" }) : situation;
 }
 
-/** A former leader still forwards, so a stale cache would only show when that node fails. */
+/**
+ * Asserts that the client's neighbor cache has the leader of each VIP. Connections alone wouldn't
+ * show a stale entry, because a former leader still forwards them until it fails.
+ */
 async function expectCachedLeaders({ lab, vips }: SituationFixture): Promise<void> {
   const leaders = await leadersOf(lab, vips);
   const cached = await cachedHosts(lab, vips);

@@ -4,7 +4,10 @@ import { POD_SITUATIONS } from "./pod-situations.ts";
 import type { Situation } from "./situation.ts";
 import { SPEAKER_SITUATIONS } from "./speaker-situations.ts";
 
-/** All situations. They need a testbed with `NODES` nodes. */
+/**
+ * All situations in layer 2 mode. Each is a test of one fault or unusual network, as a client sees
+ * it.
+ */
 export const SITUATIONS: readonly Situation[] = [
   ...NODE_SITUATIONS,
   ...POD_SITUATIONS,
@@ -12,4 +15,5 @@ export const SITUATIONS: readonly Situation[] = [
   ...NETWORK_SITUATIONS,
 ];
 
+/** The number of nodes that the testbed needs for these situations. */
 export const NODES = 3;

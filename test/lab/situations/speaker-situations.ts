@@ -8,6 +8,10 @@ import type { SituationFixture } from "./fixture/fixture.ts";
 import { leadsNothing } from "./node-situations.ts";
 import type { Situation } from "./situation.ts";
 
+/**
+ * The situations in which a speaker crashes, stops, is upgraded, or finds a misleading status, in
+ * layer 2 mode.
+ */
 export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "crash",
@@ -40,7 +44,8 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     findings: ["warning NoSpeaker"],
     cache: "flush",
     fault: async (fixture) => breakUpgrade(fixture, await fixture.busiestNode()),
-    // The VIPs move when the hold ends.
+    // The VIPs move only when the restart timeout of 20 s ends, so the client must watch for
+    // longer.
     watchSeconds: 22,
   },
   {
@@ -74,14 +79,16 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
       await openPort();
       fixture.startClock();
       return async () => {
-        // Until they meet, starved speakers miss each other's probes, and several can announce.
+        // Until the speakers have found each other, several can announce one VIP, because with so
+        // little CPU time they miss each other's ARP probes. Start to count moves after that.
         await fixture.leaders();
         const stopRecording = await recordAnnouncements(lab);
         fixture.onUndo(stopRecording);
         await pause(5000);
         const announcements = await stopRecording();
         const moves = vips.reduce((sum, vip) => sum + countMoves(vip, announcements), 0);
-        // A new VIP may still go to its first node.
+        // One move per VIP is allowed, because the first leader of a new VIP hands it to the first
+        // node in rank.
         assert.ok(moves <= vips.length, `${vips.length} VIPs moved ${moves} times`);
       };
     },
@@ -97,7 +104,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
   },
 ];
 
-/** How often another node than before announced the VIP. */
+/** How often the VIP's announcement came from a different node than the previous one. */
 function countMoves(vip: string, announcements: readonly CapturedAnnouncement[]): number {
   const senders = announcements.filter((each) => each.vip === vip).map(({ sender }) => sender);
   return senders.slice(1).filter((sender, index) => sender !== senders[index]).length;

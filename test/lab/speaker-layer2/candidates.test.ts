@@ -44,8 +44,8 @@ const CONFIGURATION =
   `${advertisement("all")}---\n`;
 
 /**
- * The client retries ARP and NDP for this many seconds. Then "no route to host" can only come from
- * a node.
+ * How many ARP requests or neighbor solicitations the client sends, one per second, before it gives
+ * up. With this many, the error "no route to host" can only come from a node.
  */
 const MAX_SOLICITATIONS = 100;
 const DEFAULT_SOLICITATIONS = 3;
@@ -76,8 +76,8 @@ describeOnLab(
       await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
       const before = await expectAnswersMatchStatus(lab(), names);
       const nodes = new Set([...before.values()].map(({ node }) => node));
-      // If a node receives the Services too late, others take its addresses. So a node can have
-      // none.
+      // Don't expect VIPs on all three nodes. If a speaker learns of the Services too late, other
+      // nodes take its share.
       assert.ok(nodes.size > 1, `all are led by ${[...nodes].join()}`);
 
       for (const node of lab().nodes) signalProgram(lab(), "speaker", node, "SIGKILL");
@@ -94,7 +94,10 @@ describeOnLab(
       assert.deepEqual([...counts.values()].map(({ length }) => length).sort(), [6, 7, 7]);
     });
 
-    /** Each try needs addresses that the client has never reached. */
+    /**
+     * The last byte of the next test's first VIP. A retry of the test needs addresses that the
+     * client has never reached.
+     */
     let nextHost = 110;
 
     test("clients connect at once, because no node answers before it forwards", async () => {
@@ -149,7 +152,8 @@ describeOnLab(
         `${results.length - addresses.length} attempts failed; the last of ${addresses.length} ` +
           `clients was connected ${lastMs.toFixed(0)} ms after the Services were created`,
       );
-      // On a very busy machine, kube-proxy can need longer than speakers wait. They log that.
+      // On a very busy machine, kube-proxy can need longer than speakers wait for it. Speakers log
+      // that, and failures for those VIPs don't count.
       const late = lab()
         .nodes.flatMap((node) =>
           readFileSync(join(lab().logFolder, `speaker-${node}.log`), "utf8")
@@ -169,7 +173,8 @@ describeOnLab(
       );
       const udp = await expectAddress(lab(), "udp");
       await answeringLeader(lab(), "udp", udp);
-      // The nodes forward everything now, so speakers that start must notice it.
+      // kube-proxy already forwards all VIPs. Restarted speakers must detect that, and not wait
+      // until their timeout.
       for (const node of lab().nodes) signalProgram(lab(), "speaker", node, "SIGKILL");
       await eventually(
         async () => {
@@ -267,8 +272,8 @@ describeOnLab(
         await lab().apply(advertisement("ad", { nodeSelectors: [nodeNamed(node)] }));
         await expectLeader(lab(), "web", address, node);
       }
-      // Together, they select two nodes. The first one in rank leads, and the third node never
-      // does.
+      // Together, the two advertisements select node2 and node3. One of these leads, and node1
+      // never does.
       await lab().apply(
         advertisement("ad", { nodeSelectors: [nodeNamed("node2")] }) +
           advertisement("second", { nodeSelectors: [nodeNamed("node3")] }),

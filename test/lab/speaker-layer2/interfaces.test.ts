@@ -85,8 +85,8 @@ describeOnLab(
       ];
       const [requests, answers] = await counts();
       await lab().arping(CLIENT, address, { count: 5 });
-      // Earlier requests can be counted late. A speaker after a pause doesn't answer until it has
-      // received messages of the others.
+      // The counts are ranges: earlier requests can be counted late, and a speaker that was paused
+      // doesn't answer until it has read the other speakers' messages.
       await eventually(
         async () => {
           const [received, sent] = await counts();
@@ -161,8 +161,8 @@ describeOnLab(
       const other = leader === "node1" ? "node2" : "node1";
       await ip(lab(), leader, "link set eth0 down");
       try {
-        // The log of the other node says when it leads. Before that, it already answers with the
-        // leader's MAC address, in frames of its own.
+        // Only the other node's log shows when it leads. Its ARP replies don't, because as a proxy
+        // responder, it already answers for the old leader.
         await eventually(
           () =>
             expect(logOf(lab(), other)).toMatch(/"event":"addressOwned",.*"reason":"LeaderDead"/),
@@ -174,7 +174,8 @@ describeOnLab(
         // The kernel removed the routes together with the link.
         await lab().restore(leader);
       }
-      // A node that receives nothing keeps its claim, because only the switch may have failed.
+      // The old leader kept its claim while it received nothing, because only the switch might have
+      // failed. It gives up the VIP now that it sees the better claim.
       await eventually(
         () =>
           expect(logOf(lab(), leader)).toMatch(/"event":"addressLost",.*"reason":"BetterClaim"/),
@@ -241,7 +242,7 @@ describeOnLab(
         },
         { ...WITHIN, what: "the status names the new interface" },
       );
-      // Changes to the other interface at run time, and back.
+      // Change the advertisement to eth0 while the speaker runs, and then back to extra0.
       await lab().apply(
         advertisement("ad", { interfaces: ["eth0"], nodeSelectors: [nodeNamed("node1")] }),
       );
@@ -268,7 +269,8 @@ describeOnLab(
       try {
         await plugIn(lab(), CLIENT, "172.21.0.100");
         await plugIn(lab(), "node2", "172.21.0.12");
-        // For the first address, node1 comes first in rank.
+        // node1 has the best rank for the pool's first address. node2 must lead anyway, because
+        // only node2 is in that network.
         await lab().apply(
           `${pool("second", ["172.21.0.204-172.21.0.209"])}${advertisement("ad")}---\n` +
             app({ name: "web" }),
@@ -369,7 +371,8 @@ describeOnLab(
           { ...WITHIN, what: "an event announceFailed" },
         );
         await expectSilence(lab(), address);
-        // Also set by the environment, and with an expression that doesn't match eth0.
+        // Now name the file in the environment variable instead of the flag, and don't exclude
+        // eth0.
         writeFileSync(file, 'announcedInterfacesToExclude: ["^lo$", "^pods$"]\n');
         await lab().stopHerald();
         await lab().startHerald({ controllers: 1, env: { HERALD_EXCLUDEL2: file } });
@@ -404,8 +407,8 @@ async function ip(lab: Lab, host: string, words: string): Promise<void> {
 }
 
 /**
- * Adds a pod with a macvlan interface, which reaches its node through a shim. Returns a function
- * that runs a command in the pod.
+ * Adds a pod with a macvlan interface. The pod reaches its own node through a shim, which is a
+ * second macvlan interface on the node. Returns a function that runs a command in the pod.
  */
 async function addMacvlanPod(
   lab: Lab,

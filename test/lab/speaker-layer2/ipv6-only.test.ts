@@ -17,7 +17,10 @@ describeOnLab(
   "an IPv6-only cluster",
   { name: "ipv6-only", nodes: 3, ipv6Only: true, herald: { controllers: 1 } },
   (lab) => {
-    /** The only leader, once it answers the client. */
+    /**
+     * Waits until the Service has one leader other than `not`, which answers NDP and forwards the
+     * client's requests. Returns that leader.
+     */
     async function servingLeader(address: string, not = ""): Promise<string> {
       const leader = await eventually(
         async () => {

@@ -30,7 +30,10 @@ const CONFIGURATION = `${POOL}${advertisement("all")}---\n`;
 const DUAL_STACK = ["ipFamilyPolicy: RequireDualStack"];
 const IPV6_ONLY = ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"];
 
-/** Short timeouts after which the kernel checks its neighbors. */
+/**
+ * Sysctls for the client. With `shortReachableTime`, its kernel soon checks a neighbor again with a
+ * unicast solicitation. `usual` restores the defaults.
+ */
 const NEIGHBOR_SETTINGS = {
   shortReachableTime: [
     "net.ipv6.neigh.eth0.base_reachable_time_ms=500",
@@ -57,7 +60,8 @@ describeOnLab(
   (lab) => {
     beforeAll(async () => {
       expectErrors(lab(), "metricsOff");
-      // The switch forwards multicasts only to members of the group.
+      // Turn on MLD snooping, so that the switch forwards a multicast only to the members of its
+      // group.
       const commands =
         "sysctl -q -w net.ipv6.conf.br0.disable_ipv6=0 && " +
         "ip link set br0 type bridge " +
@@ -87,7 +91,8 @@ describeOnLab(
         });
         assert.match(answer.pod, /^web-/);
       }
-      // The client's kernel sent a normal request, and has the same MAC as ndisc6.
+      // The client's kernel sent its own solicitation for curl. It must have learned the same MAC
+      // address as the tool ndisc6 did above.
       const mac = await lab().nodeMac(leader);
       await eventually(
         async () => {
@@ -115,7 +120,8 @@ describeOnLab(
         const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
         await expectNdpAnswerFrom(lab(), ipv6, await answeringLeader(lab(), "web", ipv4));
       } finally {
-        // Each change of the mode makes the kernel generate the address again.
+        // Restore the link-local address: each change of addr_gen_mode makes the kernel generate it
+        // again.
         await onNodes(
           "for mode in 1 0; do sysctl -qw net.ipv6.conf.eth0.addr_gen_mode=$mode; done",
         );
@@ -131,7 +137,8 @@ describeOnLab(
         what: `all nodes join ${group}`,
       });
       const leader = await settledLeader(lab(), "web");
-      // The proxy responder answers for 4 s. Then the VIP would move.
+      // While the leader hangs, a proxy responder answers with the leader's MAC address. The VIP
+      // would move only after the suspicion timeout of 4 s.
       signalProgram(lab(), "speaker", leader, "SIGSTOP");
       try {
         await expectNdpAnswerFrom(lab(), address, leader);
@@ -227,7 +234,8 @@ describeOnLab(
         await succeed(lab(), ["ip", "-6", "neigh", "flush", "dev", "eth0"]);
         await eventually(
           async () => {
-            // With TCP, the kernel would know by itself that the neighbor is reachable.
+            // Send UDP. With TCP, the acknowledgments would confirm that the neighbor is reachable,
+            // and the kernel would send no solicitation.
             await succeed(lab(), ["bash", "-c", `echo > /dev/udp/${address}/81`]);
             const { checks, answers } = await checked();
             assert.ok(
@@ -272,7 +280,7 @@ describeOnLab(
       const second = await answererOtherThan(lab(), "web", ipv4, [first]);
       await expectNdpAnswerFrom(lab(), ipv6, second);
       const mac = await lab().nodeMac(second);
-      // The sixth comes a minute later.
+      // A new leader repeats its advertisement several times. Two of them are enough here.
       const said = await untilCaptured(
         capture,
         (line) => line.includes(`${mac} > 33:33:00:00:00:01`),

@@ -1,6 +1,7 @@
 /**
- * Different applications share a dual-stack VIP, although one has the policy Local: an ingress
- * controller with a single pod, and a Git server. test/lab/draining/ has such a VIP too.
+ * Tests different applications that share a dual-stack VIP, although one has the traffic policy
+ * Local: an ingress controller with a single pod, and a Git server. test/lab/draining/ tests
+ * connection draining for such a VIP.
  */
 
 import assert from "node:assert/strict";
@@ -26,7 +27,7 @@ type Vips = readonly [ipv4: string, ipv6: string];
 const ON_LINK: Vips = ["172.20.250.15", "fd00:20::2015"];
 const ROUTED: Vips = ["192.168.10.15", "fd00:99::15"];
 const CLIENT_ADDRESSES = ["172.20.0.100", "fd00:20::100"];
-/** Each application has this TCP port, and the next one for UDP. */
+/** The TCP port of each application. Its UDP port is the next higher one. */
 const PORTS = { git: 22, ingress: 80, early: 25 } as const;
 const ASN = 64512;
 
@@ -135,7 +136,8 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     await expose("ingress", ON_LINK);
     await untilServed("ingress", ON_LINK);
     const traffic = await probe("ingress");
-    // The newcomer's name sorts first.
+    // The newer Service's name sorts first, so the test fails if the name decides instead of the
+    // age.
     await expose("early", ON_LINK);
     await untilUnserved("early");
     assert.match((await lab().herald(["doctor"])).stdout, /NoPodOnLeader[^]*DaemonSets/);
@@ -196,7 +198,8 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     await untilServed("ingress", ROUTED);
     await untilServed("git", ROUTED);
 
-    // Kubernetes records creation times in whole seconds, and within one the name decides.
+    // Make `early` the newer Service. Kubernetes records creation times in whole seconds, and among
+    // Services of the same second, the name decides.
     await pause(1000);
     await expose("early", ROUTED);
     await untilUnserved("early");
@@ -221,7 +224,10 @@ const FAMILIES = [
   { channel: "ipv6", prefix: "fd00:20::" },
 ];
 
-/** A session with each node for each IP family. The best routes go into the kernel, with ECMP. */
+/**
+ * BIRD's configuration, with a session to each node for each IP family. BIRD installs the best
+ * routes in the kernel, with ECMP.
+ */
 function birdConfiguration({ hostPart, asn }: Router): string {
   const protocols = FAMILIES.flatMap(({ channel, prefix }) => [
     `protocol kernel { merge paths on; ${channel} { export all; }; }`,

@@ -1,8 +1,8 @@
 /**
- * Connects to each address until that works, and prints a `ConnectionAttempt` for each attempt.
- * Ends with its standard input.
+ * Connects to each address again and again until that works, and prints a `ConnectionAttempt` when
+ * each attempt begins and ends. It exits when its standard input closes.
  *
- * Usage: `node waiting-client-program.ts PORT ADDRESS..`
+ * Usage: `node waiting-client-program.ts PORT ADDRESS...`
  */
 import { connect } from "node:net";
 

@@ -1,16 +1,17 @@
-/** The manifests of the walkthrough, as YAML that users can copy. */
+/** Builds the YAML of Deployments and Services for the walkthrough and for most other lab tests. */
 import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { BACKEND_IMAGE } from "../../../lab/images.ts";
 
-/** The pool and the advertisement from the documentation, also in pool.yaml. */
+/** The path of a manifest with the pool and the advertisement from the documentation. */
 export const POOL_FILE = new URL("./pool.yaml", import.meta.url);
 
 /**
- * Without a share of the CPU, a pod on a busy node can be paused for ten seconds. Then clients
- * lose requests, whatever Herald does.
+ * The resource requests of the tests' pods. Without a CPU request, a pod on a busy node can be
+ * paused for ten seconds. Then clients lose requests, whatever Herald does.
  */
 export const RESOURCES = { requests: { cpu: "200m" } } as const;
 
+/** Describes a test application: a Deployment of web servers, and its LoadBalancer Service. */
 export interface AppOptions {
   readonly name: string;
   /** Name of the Deployment with the Service's pods. The default is the Service's own name. */
@@ -29,8 +30,8 @@ export interface AppOptions {
 }
 
 /**
- * An app whose pods survive the failure of any node. They start one step early, and run until the
- * end.
+ * The application that clients use continuously in tests of failovers. Its pods run on the host
+ * `backend`, so they survive the failure of any node.
  */
 export const BUSY: AppOptions = { name: "busy", nodeName: BACKEND_HOST, udp: true };
 
@@ -39,6 +40,7 @@ export function app(options: AppOptions): string {
   return `${deployment(options)}---\n${service(options)}`;
 }
 
+/** The YAML of a Deployment whose pods answer HTTP on port 8080, and have the label `app: NAME`. */
 export function deployment({
   name,
   replicas = 2,
@@ -84,6 +86,7 @@ ${lifecycleLine}        readinessProbe:
 `;
 }
 
+/** The YAML of a LoadBalancer Service on port 80, for the pods with the label `app: BACKEND`. */
 export function service({
   name,
   backend = name,

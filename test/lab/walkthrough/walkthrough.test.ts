@@ -141,13 +141,13 @@ async function threeServices(lab: Lab): Promise<void> {
   );
 }
 
-/** Maximum number of additional Services until a second node announces one. */
+/** The maximum number of extra Services that the test creates until a second node leads one. */
 const MAX_EXTRA_SERVICES = 5;
 
 async function oneNodeEach(lab: Lab): Promise<void> {
   const leaders = await Promise.all(SERVICES.map((name) => settledLeader(lab, name)));
-  // Each address has its own order of nodes. But if all other speakers are paused when an address
-  // is assigned, any speaker can take it. The next address shows the order.
+  // Each VIP has its own ranking of the nodes. But if the other speakers are paused when a VIP is
+  // assigned, any speaker can take it. So if one node leads all VIPs, try more Services.
   const more: string[] = [];
   while (new Set(leaders).size === 1 && more.length < MAX_EXTRA_SERVICES) {
     const name = `more${more.length}`;
@@ -229,8 +229,8 @@ async function networkUnavailable(lab: Lab): Promise<void> {
 }
 
 /**
- * The longest gap for a client. Pauses of speakers are added. bench/failover measures them
- * properly.
+ * The longest outage that a client may see when the leader loses power. It's generous, because the
+ * machine can be busy. bench/failover measures the outage precisely.
  */
 const GAP_LIMIT_MS = 3_000;
 
@@ -259,7 +259,8 @@ async function powerLost(lab: Lab): Promise<void> {
     answererOtherThan(lab, "busy", address, [leader]),
     traffic.untilServed(RECOVERY_MS),
   ]);
-  // While a pod is paused, its kernel accepts TCP connections, but UDP answers wait for the pod.
+  // The gap is that of TCP handshakes. UDP isn't checked, because its answers also wait while the
+  // pod is paused on a busy machine.
   const gap = traffic.results().longestGapMs;
   assert.ok(gap < GAP_LIMIT_MS, `one short gap, not ${gap} ms`);
   await eventually(
@@ -337,7 +338,8 @@ spec:
   selector: {app: svc1}
   ports: [{port: 80, targetPort: 8080}]
 `);
-  // A newer Service of Herald has its address, so the two older ones have been processed.
+  // Once a newer Service has its address, the controller has also processed the two older ones, and
+  // would have changed them by now.
   await lab.apply(`${deployment({ name: "later" })}---\n${service({ name: "later" })}`);
   await eventually(async () => assert.ok(await addressOf(lab, "later")), {
     ...WITHIN,
@@ -370,7 +372,10 @@ spec:
   ]);
 }
 
-/** The files of the guide "Configure BGP", with BIRD as the router. */
+/**
+ * Announces a Service to BIRD, with the files of the guide "Configure BGP", and checks that the
+ * route uses every node.
+ */
 async function routed(lab: Lab): Promise<void> {
   const router = new Bird(lab, CLIENT);
   const resources = fileOfGuide("bgp.yaml");

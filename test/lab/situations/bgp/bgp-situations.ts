@@ -1,4 +1,7 @@
-/** The situations with BGP. They need a testbed with `NODES` nodes, and FRR and BIRD. */
+/**
+ * The situations in which the nodes announce the VIPs to a router with BGP. They need a testbed
+ * with three nodes, and FRR and BIRD.
+ */
 import assert from "node:assert/strict";
 import { beNotReady } from "../fixture/faults.ts";
 import type { Situation } from "../situation.ts";
@@ -6,7 +9,11 @@ import { SITUATIONS } from "../situations.ts";
 import { behindRouter } from "./routed-network.ts";
 import { ROUTER_SITUATIONS } from "./router-situations.ts";
 
-/** With this many VIPs, 99 of the client's 100 rounds use each node. */
+/**
+ * The number of VIPs. The client connects to all VIPs at once, and the router hashes each
+ * connection to one of three nodes. With 12 VIPs, a given node gets at least one of them 99% of the
+ * time, so the client notices its failure at once.
+ */
 const VIP_COUNT = 12;
 
 const VARIANTS = {
@@ -14,7 +21,7 @@ const VARIANTS = {
   bfd: { suffix: "-bfd", title: "BGP with BFD" },
 } as const;
 
-/** The faults of nodes and speakers that also run in layer 2 mode. */
+/** The BGP variants of those layer 2 situations in which a node or a speaker fails. */
 export const BGP_NODE_SITUATIONS: readonly Situation[] = [
   overBgp("power-loss", "a node loses power"),
   ...(["guide", "bfd"] as const).flatMap((peer) => [
@@ -37,8 +44,10 @@ export const BGP_NODE_SITUATIONS: readonly Situation[] = [
   overBgp("stuck-upgrade", "an upgrade is stuck, because a new speaker doesn't start"),
 ];
 
+/** All situations with BGP: the faults of nodes and speakers, and those of the router. */
 export const BGP_SITUATIONS: readonly Situation[] = [...BGP_NODE_SITUATIONS, ...ROUTER_SITUATIONS];
 
+/** The layer 2 situation with this name, changed to run behind a BGP router. */
 function overBgp(name: string, title: string, peer: keyof typeof VARIANTS = "guide"): Situation {
   const situation = SITUATIONS.find((each) => each.name === name);
   assert.ok(situation, `there is no situation ${name}`);

@@ -1,4 +1,7 @@
-/** A router between the nodes and the client. Each change lasts until the fixture is undone. */
+/**
+ * Puts a BGP router between the nodes and the client. Each change to the lab lasts until
+ * `fixture.undo`.
+ */
 import assert from "node:assert/strict";
 import { namespaceOf } from "../../../../lab/cluster/hosts.ts";
 import { batch } from "../../../../lab/cluster/topology.ts";
@@ -9,14 +12,24 @@ import { Bird, fileOfGuide, Frr, nextHops, withoutHoldTime } from "../../bgp/rou
 import { type SituationFixture, SETUP_MS } from "../fixture/fixture.ts";
 import type { Situation } from "../situation.ts";
 
-/** The nodes' default gateway. */
+/**
+ * The host that runs the BGP router. It's the nodes' default gateway, which is the client in the
+ * layer 2 tests.
+ */
 export const ROUTER = CLIENT;
-/** A host in another subnet. Only the router's routes lead from it to the VIPs. */
+/**
+ * The host of the client: it's in another subnet, and reaches the VIPs only through the routes that
+ * the router learns with BGP.
+ */
 export const REMOTE_CLIENT = "remote";
 
+/**
+ * The value of `fib_multipath_hash_fields` with which Linux chooses an ECMP next hop by both IP
+ * addresses, the protocol, and both ports.
+ */
 const ADDRESSES_AND_PORTS = 0x37;
 
-/** A routing daemon on `ROUTER`. */
+/** A routing daemon, FRR or BIRD, on the router's host. */
 export interface Router {
   start(): Promise<void>;
   stop(): Promise<void>;
@@ -25,8 +38,9 @@ export interface Router {
 }
 
 /**
- * The guide's configuration without its route maps. FRR applies those 5 seconds after its start,
- * and then needs a route refresh, which MetalLB's native mode doesn't support.
+ * FRR's configuration from the guide "Configure BGP", without its route maps. FRR applies route
+ * maps 5 seconds after its start, and then needs a route refresh, which MetalLB's native mode
+ * doesn't support.
  */
 const FRR_CONFIGURATION = `router bgp 64513
  no bgp ebgp-requires-policy
@@ -36,7 +50,10 @@ const FRR_CONFIGURATION = `router bgp 64513
 exit
 `;
 
-/** FRR with dynamic neighbors, and then these lines. */
+/**
+ * An FRR router that accepts all nodes as dynamic neighbors. `more` is appended to its
+ * configuration.
+ */
 export function frrOf({ lab }: SituationFixture, more = ""): Router {
   const frr = new Frr(lab, ROUTER);
   return {
@@ -46,7 +63,7 @@ export function frrOf({ lab }: SituationFixture, more = ""): Router {
   };
 }
 
-/** BIRD with the configuration of the guide. */
+/** A BIRD router with the configuration from the guide "Configure BGP". */
 export function birdOf({ lab }: SituationFixture): Router {
   const bird = new Bird(lab, ROUTER);
   return {
@@ -58,26 +75,38 @@ export function birdOf({ lab }: SituationFixture): Router {
   };
 }
 
-/** The BGPPeer: without timers, as in the guide's first example, or with the guide's BFDProfile. */
+/**
+ * Selects the BGPPeer that the speakers get. `guide` is the first example of the guide "Configure
+ * BGP", `default` is that example without its hold time, and `bfd` is the guide's example with a
+ * BFDProfile.
+ */
 export type Peer = "default" | "guide" | "bfd";
 
+/** The BGP setup of a situation: the BGPPeer, the router, and the routes that it should have. */
 export interface Routing {
   readonly peer: Peer;
-  /** The default is `frrFor(peer)`. */
+  /** Creates the router. The default is FRR, with BFD if the peer has it. */
   readonly router?: (fixture: SituationFixture) => Router;
   /** Number of nodes that advertise the VIPs before the fault. The default is all. */
   readonly hops?: number;
 }
 
-/** FRR with dynamic neighbors, and with BFD if the peer has it. */
+/**
+ * Returns a function that creates an FRR router for this kind of BGPPeer: with dynamic neighbors,
+ * and with BFD if the peer has it.
+ */
 export function frrFor(peer: Peer): (fixture: SituationFixture) => Router {
   return (fixture) => frrOf(fixture, peer === "bfd" ? fileOfGuide("frr-bfd.conf") : "");
 }
 
-/** The same situation in BGP mode. Its fault starts when the router has all next hops. */
+/**
+ * Turns a layer 2 situation into one in BGP mode, with the client behind a router. Its fault starts
+ * when the router has all expected next hops.
+ */
 export function behindRouter(situation: Situation, routing: Routing): Situation {
   const { peer, router = frrFor(peer), hops } = routing;
-  // MetalLB's native mode has neither BFD nor IPv6. The pool is that of the guide.
+  // The VIPs come from the guide's IPv4 pool. MetalLB's native mode supports neither IPv6 nor BFD,
+  // so situations with BFD run only against Herald.
   const prefixes = { ipv4: "192.168.10.", ipv6: "" };
   return {
     ...situation,
@@ -100,13 +129,14 @@ export function behindRouter(situation: Situation, routing: Routing): Situation 
 async function routeOverBgp(fixture: SituationFixture, router: Router, peer: Peer): Promise<void> {
   const { lab } = fixture;
   await addRemoteClient(fixture);
-  // All scenes have the same VIPs. The conntrack entry of a failed connection of an earlier one
-  // would also make a new connection from that port fail.
+  // All BGP situations use the same VIPs. If a node still had the conntrack entry of a failed
+  // connection from an earlier situation, a new connection from the same port would fail too.
   for (const node of lab.nodes) {
     await lab.exec(node, ["conntrack", "--delete", "--src=198.51.100.2"]);
   }
-  // By default, Linux sends everything from one address over the same node. The policy 1 would
-  // use the hash of the client's socket, which a veth passes on, and a retransmission changes.
+  // By default, Linux routes all traffic between two addresses to the same next hop. Hash policy 3
+  // includes the ports. Policy 1 would use the hash of the client's socket instead, which a veth
+  // passes on, and which changes with a retransmission.
   await fixture.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_fields", ADDRESSES_AND_PORTS);
   await fixture.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 3);
   fixture.onUndo(() => router.stop());
@@ -116,7 +146,7 @@ async function routeOverBgp(fixture: SituationFixture, router: Router, peer: Pee
   await lab.apply(bgpManifests(peer));
 }
 
-/** The BGPPeer and the BGPAdvertisement, which are both named `router`. */
+/** The manifests of the BGPPeer and the BGPAdvertisement, which are both named `router`. */
 export function bgpManifests(peer: Peer): string {
   const metadata = { name: "router", namespace: HERALD_NAMESPACE };
   const advertisement = { apiVersion: "metallb.io/v1beta1", kind: "BGPAdvertisement", metadata };
@@ -146,7 +176,7 @@ function untilBfdIsUp({ lab }: SituationFixture): Promise<void> {
   );
 }
 
-/** @throws AssertionError unless the router has this many next hops for each VIP. */
+/** Asserts that the router has this many next hops for each VIP right now. */
 export async function expectNextHops(
   { lab, vips }: SituationFixture,
   count: number,

@@ -20,26 +20,37 @@ import {
   type Routing,
 } from "./routed-network.ts";
 
+/** The short form of a situation with BGP. `situationOf` turns it into a full `Situation`. */
 interface RouterSituation
   extends Pick<Situation, "name" | "title" | "mayCut">, Partial<Pick<Routing, "peer" | "router">> {
   /** The Services have the traffic policy Local, and one pod on node1. */
   readonly isLocal?: true;
   /**
-   * The router restarts once before the client starts. FRR orders next hops by their arrival, but
-   * by address if they arrive together. Only the same order keeps connections on their nodes.
+   * The router restarts once before the fault. FRR orders next hops by their arrival, but by
+   * address if they arrive together, as after a restart. Connections stay on their nodes only if
+   * the order is the same before and after the fault.
    */
   readonly hasRestarted?: true;
-  /** Starts when the router has all next hops. At the end, it must have them again. */
+  /**
+   * Injects the fault, once the router has all next hops. At the end of the situation, the router
+   * must have them again.
+   */
   readonly fault: (fixture: SituationFixture, router: Router) => Promise<unknown>;
 }
 
 const LOCAL_APP = "local";
-/** How often a fault is repeated, because a backoff would grow each time. */
+/**
+ * How often a situation repeats its fault. Repeating it shows a reconnect backoff that grows each
+ * time.
+ */
 const REPEATS = 3;
-/** Time between two repetitions. */
+/** The time between two repetitions of a fault. */
 const CALM_MS = 3_000;
 
-/** Sessions that return one after another change the next hops, and so cut connections. */
+/**
+ * The faults. Most of them may cut connections: when the sessions return one after another, the
+ * router's next hops change, and it sends open connections to other nodes.
+ */
 const SITUATIONS: readonly RouterSituation[] = [
   {
     name: "bgp-resets",
@@ -162,6 +173,7 @@ const SITUATIONS: readonly RouterSituation[] = [
   },
 ];
 
+/** The situations in which the router, a link, or a BGP session fails or changes. */
 export const ROUTER_SITUATIONS: readonly Situation[] = SITUATIONS.map(situationOf);
 
 function situationOf(situation: RouterSituation): Situation {
@@ -218,7 +230,7 @@ async function restart(router: Router, awayMs: number): Promise<void> {
   await router.start();
 }
 
-/** Both ends lose their carrier. */
+/** Takes a host's link down for a second, `REPEATS` times. Both ends lose their carrier. */
 function flap(fixture: SituationFixture, host: string): Promise<void> {
   const { name } = fixture.lab;
   fixture.onUndo(() => setCable(name, host, "up"));

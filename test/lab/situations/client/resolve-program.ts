@@ -16,7 +16,7 @@ import {
 import { openArpSocket, openNdpSocket } from "../../../../speaker/linux/sockets/packet-socket.ts";
 import { parseMacAddress } from "../../../../speaker/wire/mac-address.ts";
 
-/** The pause between two requests keeps the sockets' buffers from overflowing. */
+/** The time between two requests. The pause keeps the sockets' buffers from overflowing. */
 const REQUEST_INTERVAL_MS = 3;
 const LAST_REPLY_MS = 400;
 

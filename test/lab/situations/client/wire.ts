@@ -1,4 +1,7 @@
-/** What the hosts outside of the cluster see of ARP and NDP. */
+/**
+ * Observes ARP and NDP from hosts outside the cluster: which nodes answer for a VIP, which announce
+ * it, and what the client has cached.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { BACKEND_HOST, hostsOf } from "../../../../lab/cluster/hosts.ts";
@@ -17,8 +20,9 @@ const GRATUITOUS_ARP = "arp and arp[14:4] = arp[24:4]";
 const NEIGHBOR_ADVERTISEMENT = "icmp6 and ip6[40] = 136";
 
 /**
- * The hosts in the replies to an ARP request or a neighbor solicitation, by VIP. The host `backend`
- * sends the requests, so that the client's cache stays as it is.
+ * Sends an ARP request or a neighbor solicitation for each VIP, and returns the hosts whose MAC
+ * addresses are in the replies, by VIP. The host `backend` sends the requests, so that the client's
+ * neighbor cache doesn't change.
  */
 export async function resolve(lab: Lab, vips: readonly string[]): Promise<Map<string, string[]>> {
   const link = await outputOf(lab, BACKEND_HOST, ["ip", "-oneline", "link", "show", "eth0"]);
@@ -30,9 +34,9 @@ export async function resolve(lab: Lab, vips: readonly string[]): Promise<Map<st
 }
 
 /**
- * The leader of each VIP.
+ * Returns the node that answers ARP or NDP for each VIP.
  *
- * @throws AssertionError unless exactly one node answers for each.
+ * @throws AssertionError unless exactly one node answers for each VIP
  */
 export async function leadersOf(lab: Lab, vips: readonly string[]): Promise<Map<string, string>> {
   const leaders = new Map<string, string>();
@@ -55,7 +59,10 @@ export async function cachedHosts(lab: Lab, vips: readonly string[]): Promise<Ma
   return hosts;
 }
 
-/** Starts to record the announcements that reach the client. The result stops and returns them. */
+/**
+ * Starts to capture the gratuitous ARPs and unsolicited neighbor advertisements that reach the
+ * client. Returns a function that stops the capture and returns them.
+ */
 export async function recordAnnouncements(
   lab: Lab,
 ): Promise<() => Promise<CapturedAnnouncement[]>> {
