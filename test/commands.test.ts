@@ -50,7 +50,7 @@ const FAILS_ONCE = testFile(`
     if (tries === 1) throw new Error("the first try");
   });`);
 
-/** One file for each project. */
+/** The tiny test files of the checkout: one for each vitest project. */
 const TESTS = {
   "new-directory/new.test.ts": PASSES,
   "test/image/image.test.ts": PASSES,
@@ -80,7 +80,7 @@ const STAND_INS = {
 
 interface Result {
   readonly status: number | null;
-  /** The end of the output. */
+  /** The summary at the end of the command's output. */
   readonly summary: string;
   readonly stdout: string;
   readonly checkout: string;
@@ -96,7 +96,7 @@ function run(command: string, changes: Readonly<Record<string, string>>): Result
     mkdirSync(dirname(join(checkout, file)), { recursive: true });
     writeFileSync(join(checkout, file), text, { mode: 0o755 });
   }
-  // Without the variables of the make and the vitest that run this test.
+  // The command must not inherit the variables of the make and the vitest that run this test.
   const env = { PATH: process.env["PATH"], HOME: checkout };
   const { status, stdout } = spawnSync(command, {
     shell: true,

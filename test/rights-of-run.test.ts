@@ -52,7 +52,7 @@ function linesOf(name: string): TrailLine[] {
     .map((line) => JSON.parse(line) as TrailLine);
 }
 
-/** Names of the groups that save their requests, from the tests in a directory. */
+/** Returns the name of each `describeOnKind` group in a directory. Each saves its audit log. */
 function namesOfGroups(folder: string): string[] {
   const tests = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) =>
     file.endsWith(".test.ts"),

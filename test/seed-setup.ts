@@ -1,4 +1,4 @@
-/** Vitest runs this file before each test file, so that no property test draws its own seed. */
+/** Gives all property tests the common seed. Vitest runs this file before each test file. */
 
 import fc from "fast-check";
 import { SEED } from "./seed.ts";

@@ -10,14 +10,14 @@ if (!Number.isInteger(SEED) || SEED < 1 || SEED > 2 ** 30) {
 }
 
 /**
- * The options of `fc.assert` for a test of random histories: `sample` of them, or as many as
- * `HERALD_HISTORIES` says.
+ * Returns the options of `fc.assert` for a property test of random sequences of steps. The test
+ * tries `sample` sequences, or as many as the variable `HERALD_HISTORIES` says.
  */
 export function histories(sample: number): { readonly numRuns: number } {
   return { numRuns: Number(process.env["HERALD_HISTORIES"] ?? sample) };
 }
 
-/** For tests that run several times: `count` consecutive seeds. */
+/** Returns `count` consecutive seeds, for a test that runs once with each. */
 export function seeds(count: number, first = SEED): number[] {
   return Array.from({ length: count }, (_, index) => first + index);
 }

@@ -19,10 +19,7 @@ import { Child } from "./child.ts";
  */
 const READY_BUDGET_MS = PATIENCE_MS;
 const READY_POLL_MS = 100;
-/**
- * Another program can take a free port before the server binds it. A failed start is therefore
- * repeated.
- */
+/** How often a start is tried. Another program can take a free port before the server binds it. */
 const START_ATTEMPTS = 3;
 const KUBECTL_TIMEOUT_MS = PATIENCE_MS;
 const MAX_KUBECTL_OUTPUT = 16 * 1024 * 1024;
@@ -34,14 +31,15 @@ export interface KubectlResult {
   readonly stderr: string;
 }
 
+/** A running kube-apiserver with its etcd, and the ways for a test to use and disturb them. */
 export interface ApiServer {
-  /** e.g. "https://127.0.0.1:41234"; stays the same across restart(). */
+  /** The server's URL, such as "https://127.0.0.1:41234". It stays the same after a restart. */
   readonly url: string;
   /** Bearer token of a cluster admin (system:masters). */
   readonly token: string;
   /** Bearer token of an authenticated user without any RBAC permissions. */
   readonly powerlessToken: string;
-  /** PEM to trust the server by. */
+  /** The certificate chain that a client must trust, in PEM. */
   readonly certificateAuthority: string;
   /** Path of a kubeconfig file for the admin. */
   readonly kubeconfig: string;
@@ -49,7 +47,7 @@ export interface ApiServer {
   kubectl(args: readonly string[], options?: { readonly input?: string }): Promise<KubectlResult>;
   /** Stops only kube-apiserver. Connections break, but etcd keeps the data. */
   stopServer(): Promise<void>;
-  /** Starts it again at the same URL. */
+  /** Starts kube-apiserver again after `stopServer`, at the same URL. */
   startServer(): Promise<void>;
   /** Pauses etcd, so that requests to kube-apiserver hang. */
   pauseEtcd(): Promise<void>;
@@ -163,7 +161,7 @@ class LocalApiServer implements ApiServer {
   }
 
   async stopServer(): Promise<void> {
-    // Killed, because a clean stop waits for watches to end. The data is in etcd.
+    // A clean stop would wait for watches to end. Killing loses nothing, as the data is in etcd.
     await this.#server?.stop({ kill: true });
   }
 
@@ -266,7 +264,7 @@ class LocalApiServer implements ApiServer {
   }
 }
 
-/** Whether the answer is 200. The certificate doesn't matter, because it's only being created. */
+/** Whether a GET returns 200. It doesn't verify the certificate, which the server still creates. */
 function isFine(url: string, token: string): Promise<boolean> {
   return new Promise((resolve) => {
     const call = request(
@@ -288,7 +286,7 @@ function isFine(url: string, token: string): Promise<boolean> {
   });
 }
 
-/** Free ports. They stay open until the last one is found, so all are different. */
+/** Finds free ports on loopback. Each stays open until the last is found, so all are different. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from(

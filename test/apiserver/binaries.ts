@@ -11,6 +11,7 @@ export interface ApiServerBinaries {
   readonly kubectl: string;
 }
 
+/** The paths of etcd, kube-apiserver, and kubectl, or the reason why a test must be skipped. */
 export type ApiServerBinariesResult =
   | { readonly kind: "found"; readonly binaries: ApiServerBinaries }
   /** `reason` names the missing programs and the searched directories. */

@@ -4,13 +4,13 @@ import { existsSync, openSync, closeSync, readFileSync, readdirSync } from "node
 
 /** With setpriv (util-linux), the kernel ends the child when its parent ends, even by SIGKILL. */
 const SETPRIV = "/usr/bin/setpriv";
-/** Time for a program to end by itself, in ms. */
+/** Time from SIGTERM to SIGKILL. */
 const STOP_GRACE_MS = 5_000;
 const PAUSE_POLL_MS = 5;
 /** Number of log lines that an error quotes. */
 const QUOTED_LOG_LINES = 12;
 
-/** A running program. Its output goes to a file, so that it never blocks. */
+/** A child process of a test. Its output goes to a file, so that a full pipe never blocks it. */
 export class Child {
   readonly #process: ChildProcess;
   readonly #name: string;
@@ -50,7 +50,7 @@ export class Child {
     );
   }
 
-  /** An error with the last lines of the program's output. */
+  /** Creates an error that says `what` happened to the program, and quotes the end of its log. */
   failure(what: string): Error {
     const log = readFileSync(this.#logFile, "utf8")
       .trimEnd()
@@ -61,8 +61,8 @@ export class Child {
   }
 
   /**
-   * SIGSTOP. Resolves when all threads have stopped. Signals wait until `resume`, except when
-   * `stop` kills the program.
+   * Pauses the program with SIGSTOP, and resolves when all its threads have stopped. Signals other
+   * than SIGKILL then wait until `resume`.
    */
   async pause(): Promise<void> {
     this.#process.kill("SIGSTOP");
@@ -74,7 +74,7 @@ export class Child {
     }
   }
 
-  /** SIGCONT. */
+  /** Continues a paused program with SIGCONT. */
   resume(): void {
     this.#process.kill("SIGCONT");
   }

@@ -1,4 +1,7 @@
-/** Tests for every KubeClient. They run on the fake and on a real API server. */
+/**
+ * Tests that every KubeClient must pass. They run against both the fake and a real API server,
+ * which shows that the fake behaves like the real one.
+ */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { KubeError, type KubeClient, type WatchEvent } from "../../lib/kube/client.ts";
 import {

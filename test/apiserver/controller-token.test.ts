@@ -1,4 +1,7 @@
-/** The chart's policy lets the controller do its work, and keeps a thief of its token from more. */
+/**
+ * The chart's admission policy allows the controller's own writes, and refuses the other changes
+ * that an attacker could make with the controller's token.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
@@ -24,7 +27,7 @@ import { whyNoApiServerOrHelm } from "./binaries.ts";
 
 const namespace = "metallb-system";
 const REFUSED = /Herald's controller (can|must)/;
-/** An owner that doesn't exist makes the garbage collector delete the object. */
+/** Metadata with an owner that doesn't exist, so that the garbage collector deletes the object. */
 const ORPHANED = { ownerReferences: [{ apiVersion: "v1", kind: "Node", name: "x", uid: "1" }] };
 const WEBHOOK_SERVICE = { namespace, name: "metallb-webhook-service" };
 const CERTIFICATE = { namespace, name: "metallb-webhook-cert" };
@@ -155,7 +158,11 @@ describe.skipIf(missing !== undefined)(
   },
 );
 
-/** A release with MetalLB's name has the most permissions. The policy doesn't need marks. */
+/**
+ * Starts an API server with the chart's RBAC and policies. The release is named "metallb", which
+ * gives the controller the most permissions. Marking of pods is off, as this policy must work
+ * without it.
+ */
 async function install(): Promise<void> {
   server = await startApiServer();
   admin = clientWith(server.token);

@@ -11,9 +11,12 @@ import { withSkipReason } from "../skip-reason.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
 const PROGRAM = join(import.meta.dirname, "../netns/hostile-cluster.ts");
-/** The user reads a Service every 50 ms at most. Nearly all have an address after a few reads. */
+/**
+ * The most reads that the ordinary user may need until a Service has an address. The reads are at
+ * least 50 ms apart, and nearly all Services need only a few.
+ */
 const LIMIT_READS = 300;
-/** Only ends a test that hangs. It takes about a minute. */
+/** The timeout only ends a test that hangs. The test takes about a minute. */
 const TIMEOUT_MS = 900_000;
 const missing = whyNoAttack();
 

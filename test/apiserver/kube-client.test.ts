@@ -110,7 +110,7 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
         component: "metallb-controller",
         host: "pod",
       });
-      // A second try needs new objects.
+      // The name is unique, because a retry of this test needs new objects.
       const name = `svc-${Date.now()}`;
       const service = await client.create(services, {
         metadata: { namespace: "default", name },

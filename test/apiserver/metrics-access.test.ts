@@ -1,4 +1,4 @@
-/** /metrics with a real API server, ServiceAccount tokens, and RBAC. */
+/** Tests who may read /metrics, with a real API server, ServiceAccount tokens, and RBAC. */
 import assert from "node:assert/strict";
 import { request } from "node:https";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
@@ -97,7 +97,7 @@ describe.skipIf(missing)(
       return stdout.trim();
     }
 
-    /** Metrics of a program that runs as this account. */
+    /** Starts a metrics server that reviews its clients' tokens as this ServiceAccount. */
     async function serveAs(account: string): Promise<HttpServer> {
       const client = connect(server, await tokenOf(account));
       const tls = parseTlsSettings({ minVersion: "", cipherSuites: "", curvePreferences: "" });
@@ -147,14 +147,14 @@ describe.skipIf(missing)(
       assert.equal((await get(metrics)).code, 401);
     });
 
-    test("without the rights to ask, Herald says which it lacks", async () => {
+    test("without the permissions to ask, Herald says which it lacks", async () => {
       const metrics = await serveAs("outsider");
       const { code, body } = await get(metrics, await tokenOf("prometheus"));
       assert.equal(code, 503);
       assert.match(body, /create tokenreviews and subjectaccessreviews/);
     });
 
-    test("while the API server is away, cached decisions hold, and others get 503", async () => {
+    test("while the API server is away, cached decisions apply, and others get 503", async () => {
       const metrics = await serveAs("herald");
       const known = await tokenOf("prometheus");
       const unasked = await tokenOf("outsider");

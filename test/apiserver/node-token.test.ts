@@ -34,7 +34,7 @@ import { whyNoApiServerOrHelm } from "./binaries.ts";
 
 const namespace = "metallb-system";
 const WITHIN = { timeoutMs: 60_000 };
-/** The name is too long for a label. */
+/** The name of the node that is attacked. It's too long for a label value. */
 const VICTIM = `victim.${"long.".repeat(15)}example`;
 const REJECTED = expect.stringContaining("The speaker on node evil can");
 const STATUS = { subresource: "status" } as const;
@@ -82,7 +82,7 @@ async function speakerOn(nodeName: string, pod: string): Promise<KubeClient> {
   return connect(await kubectl(`create token herald-speaker ${binding}`));
 }
 
-/** "allowed", or the API server's error. */
+/** Returns "allowed" if the request succeeds, and otherwise the API server's error message. */
 function outcome(request: Promise<unknown>): Promise<string> {
   return request.then(
     () => "allowed",

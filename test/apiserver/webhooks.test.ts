@@ -47,7 +47,7 @@ describe.skipIf(found.kind === "missing")(
 
     beforeAll(async () => {
       server = await startApiServer();
-      // For the processes that answer.
+      // The child processes that serve the webhooks find the API server through this variable.
       vi.stubEnv("KUBECONFIG", server.kubeconfig);
       kubeConfig.loadFromFile(server.kubeconfig);
       client = createKubeClient({ kubeConfig, userAgent: "herald-test", clock: systemClock });
@@ -62,7 +62,7 @@ describe.skipIf(found.kind === "missing")(
           "--all",
         ]),
       ).toMatchObject({ code: 0 });
-      // Empty, as after an installation. The replicas fill it.
+      // The Secret is empty, as after an installation. The replicas write their certificate to it.
       await client.create(secrets, {
         metadata: { namespace, name: "metallb-webhook-cert" },
         type: "Opaque",
@@ -115,8 +115,8 @@ describe.skipIf(found.kind === "missing")(
     }
 
     /**
-     * Makes the API server call a replica whose CA bundle the other one writes, and waits until
-     * this works.
+     * Registers one replica's webhooks, lets the other replica write their CA bundle, and waits
+     * until the API server calls them.
      */
     async function register(replica: number): Promise<void> {
       const webhooks = [...validations].map(([path, { type }], index) => ({
@@ -124,7 +124,7 @@ describe.skipIf(found.kind === "missing")(
         admissionReviewVersions: ["v1"],
         sideEffects: "None",
         failurePolicy: "Fail",
-        // The maximum, because the machine can be busy.
+        // This is the longest timeout that Kubernetes allows, because the machine can be busy.
         timeoutSeconds: 30,
         clientConfig: { url: url(replica, path) },
         rules: [

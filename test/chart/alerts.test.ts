@@ -42,7 +42,7 @@ const OF = {
 const ACTIVE = `herald_controller_active{${OF.controller}}`;
 const WEB = { namespace, service: "a/web" };
 
-/** The series of the Service a/web in the pool p. */
+/** Returns the name and labels of the series for a state of the Service a/web in the pool p. */
 function web(state: string, reason: string, of = OF.controller): string {
   const pool = state === "pending" ? "" : ',pool="p"';
   return `herald_service_state{${of},service="a/web"${pool},state="${state}",reason="${reason}"}`;
@@ -85,7 +85,10 @@ function poolsOfPages(): Series[] {
   });
 }
 
-/** A speaker, an active controller, and a pool that is half full. One value a minute. */
+/**
+ * The metrics of a healthy cluster, with one value a minute: a speaker, an active controller, and a
+ * pool that is half full.
+ */
 const HEALTHY: Series = {
   [`up{${OF.speaker1}}`]: "1x20",
   [ACTIVE]: "1x20",
@@ -224,7 +227,10 @@ const excluding = (excludePools: string): object => ({
   prometheusRule: { serviceDown: { excludePools } },
 });
 
-/** The metrics that differ from a healthy cluster, the alerts, and the Helm values. */
+/**
+ * Histories of 20 minutes. Each has the metrics that differ from a healthy cluster, the alerts that
+ * must fire, and optionally Helm values.
+ */
 const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: object])[] = [
   ["a Service is reachable", { [web("reachable", "Reachable")]: "1x20" }, {}],
   ["a Service has no pods", { [web("unreachable", "NoPods")]: "1x20" }, {}],
@@ -253,7 +259,7 @@ const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: obj
     DOWN,
   ],
   [
-    "a test fails in two ways by turns",
+    "a test alternates between two ways to fail",
     {
       [web("unreachable", "NotForwarded")]: "1 1 stale _ ".repeat(6).trim(),
       [web("uncertain", "ConnectionTimeout")]: "stale _ 1 1 ".repeat(6).trim(),
@@ -367,7 +373,7 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
       const text = JSON.stringify(objects.find((each) => each.kind === kind));
       return text.match(/(?<="replacement":")\w+(?=","targetLabel":"job")/g) ?? [];
     };
-    // The last one wins.
+    // The user's relabeling comes after the chart's, so it decides the job.
     const relabelings = [{ targetLabel: "job", replacement: "mine" }];
     expect(jobsWith({ relabelings })).toEqual([LABELS.job, "mine"]);
     expect(jobsWith({ jobLabel: "team" })).toEqual([]);

@@ -1,4 +1,4 @@
-/** The output of the chart, without a cluster. */
+/** Tests of what the chart renders. They need Helm, but no cluster. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,8 +18,8 @@ const hasHelm = findProgram("helm") !== undefined;
 const because = hasHelm ? "" : " (no helm: run 'scripts/setup test')";
 
 /**
- * The output for the snapshots. It has no CRDs, which another test compares
- * with crds/, and no version.
+ * Prepares the chart's output for a snapshot: it masks the version, and drops the CRDs, which
+ * another test compares with crds/.
  */
 function snapshotOf(text: string): string {
   const version = packageVersion().replaceAll(".", String.raw`\.`);
@@ -107,7 +107,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     ["true", true],
     ["null", true],
     ["false", false],
-  ])("grants the rights for marks only with their policies: %s", (value, isOn) => {
+  ])("grants the permissions for marks only with their policies: %s", (value, isOn) => {
     const objects = renderedObjects({ values: `controller: {markDownNodePods: ${value}}` });
     const { args } = containerOf(find(objects, "Deployment", "herald-controller"));
     const resources = objects.flatMap(({ rules = [] }) => rules.flatMap((rule) => rule.resources));
@@ -385,7 +385,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
 });
 
 describe.skipIf(!hasHelm)(`plain manifests${because}`, () => {
-  test("hold the namespace, all that the chart renders, and nothing of helm's", () => {
+  test("contain the namespace, all that the chart renders, and nothing of helm's", () => {
     const text = manifests();
     const kinds = (loadAll(text) as Rendered[]).map(
       ({ kind, metadata }) => `${kind} ${metadata.name}`,

@@ -1,16 +1,19 @@
-/** Objects that exist in the cluster before the chart is installed. */
+/** Names and objects that the tests of the chart share. */
 
+/** The namespace in which the tests install Herald and MetalLB. */
 export const NAMESPACE = "metallb-system";
+/** The flag that selects that namespace in a kubectl or Helm command. */
 export const HERE = `--namespace ${NAMESPACE}`;
 
-/** The kinds that a chart creates in its namespace, and outside of it, for kubectl. */
+/** The namespaced kinds that Herald's and MetalLB's charts create, as an argument of kubectl. */
 export const NAMESPACED =
   "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
+/** The cluster-scoped kinds that the charts create, except CRDs, as an argument of kubectl. */
 export const GLOBAL =
   "clusterroles,clusterrolebindings,validatingwebhookconfigurations," +
   "validatingadmissionpolicies,validatingadmissionpolicybindings";
 
-/** Minimal CRDs for the kinds of the Prometheus Operator. */
+/** Returns a minimal CRD for a kind of the Prometheus Operator, which accepts any spec. */
 export function monitoringDefinition(kind: string, plural: string): unknown {
   return {
     apiVersion: "apiextensions.k8s.io/v1",
@@ -39,7 +42,10 @@ export function monitoringDefinition(kind: string, plural: string): unknown {
   };
 }
 
-/** One of MetalLB's workloads, with what the chart looks at. */
+/**
+ * Returns a workload like MetalLB's controller or speaker. It has only the fields that Herald's
+ * chart reads to detect a running MetalLB: the image and the ports.
+ */
 export function metalLbWorkload(
   kind: "Deployment" | "DaemonSet",
   spec: object,

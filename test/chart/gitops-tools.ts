@@ -63,9 +63,10 @@ const APPLY = "kubectl apply --server-side --force-conflicts --field-manager=git
 const WAIT_FOR_CRDS = "kubectl wait --for=condition=Established --timeout=60s crds --all";
 
 /**
- * kustomize-controller applies on the server, and helm-controller then installs each HelmRelease.
+ * Syncs a path of the repository as Flux does: kustomize-controller uses server-side apply, and
+ * helm-controller then installs each HelmRelease.
  *
- * @param podsStart false makes the wait of each Helm upgrade time out
+ * @param podsStart false makes each Helm upgrade time out while it waits for pods
  */
 export async function syncWithFlux(
   shell: LocalTerminal,
@@ -88,7 +89,10 @@ export async function syncWithFlux(
   }
 }
 
-/** One attempt of https://github.com/fluxcd/helm-controller 1.6, whose files are cited. */
+/**
+ * Installs or upgrades a HelmRelease once, as https://github.com/fluxcd/helm-controller 1.6 does.
+ * The comments below cite files of that repository.
+ */
 async function reconcileRelease(
   shell: LocalTerminal,
   { metadata: { name, namespace }, spec }: HelmRelease,
@@ -123,6 +127,8 @@ async function reconcileRelease(
 }
 
 /**
+ * Syncs an Application of the repository as Argo CD does.
+ *
  * Argo CD renders the chart with `helm template` and the Application's name, so `lookup` finds
  * nothing: https://argo-cd.readthedocs.io/en/stable/user-guide/helm/. That page also shows an OCI
  * `repoURL` without a scheme. The options are in .../user-guide/sync-options/.
@@ -167,6 +173,8 @@ export async function syncWithArgoCd(
 }
 
 /**
+ * Syncs a path of the repository as k3s does with its directory of manifests.
+ *
  * The Job of a HelmChart upgrades a deployed release whatever its chart's name, and doesn't wait
  * for pods. By default, it reinstalls a failed release: helm_update in the file `entry` of
  * https://github.com/k3s-io/klipper-helm. Its flags are from `args` in
@@ -198,7 +206,11 @@ export async function syncWithK3s(
   }
 }
 
-/** @param release its name, and the flag for its namespace */
+/**
+ * Returns the chart's name and the status of a Helm release. Undefined if it doesn't exist.
+ *
+ * @param release the release's name, followed by the flag for its namespace
+ */
 async function releaseOf(
   shell: LocalTerminal,
   release: string,
@@ -207,7 +219,7 @@ async function releaseOf(
   return text === "" ? undefined : (JSON.parse(text) as { chart: string; status: string });
 }
 
-/** Both tools wait until the objects are gone. */
+/** Uninstalls a release, and waits until its objects are gone, as both Flux and k3s do. */
 async function uninstall(shell: LocalTerminal, release: string): Promise<void> {
   await shell.run(`helm uninstall ${release} --wait`);
 }

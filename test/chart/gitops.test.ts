@@ -23,7 +23,10 @@ const REPOSITORY: Repository = new Map(
   BLOCKS.flatMap(({ file, text }) => (file === undefined ? [] : [[file, text]])),
 );
 
-/** The commit before the switch. No pod runs, so MetalLB's webhook must not be required. */
+/**
+ * The repository as it was before the switch to Herald. No pod runs here, so MetalLB's webhook must
+ * not be required.
+ */
 const WITH_METALLB = edited(REPOSITORY, (text) =>
   text
     .replaceAll(/^.* # new\n/gm, "")
@@ -166,7 +169,7 @@ describe("the switch from MetalLB", () => {
   });
 });
 
-/** Returns the UIDs of the pool and its advertisement. */
+/** Installs MetalLB with a pool and an advertisement, and returns the UIDs of those two. */
 async function installMetalLb(tool: Tool): Promise<string> {
   await shell.run(`kubectl create namespace ${NAMESPACE} || true`);
   await tool.sync(shell, WITH_METALLB, tool.path);
@@ -188,7 +191,7 @@ function edited(repository: Repository, edit: (text: string) => string): Reposit
   return new Map([...repository].map(([file, text]) => [file, edit(text)]));
 }
 
-/** The commands before the commit, and those after it. */
+/** Returns the guide's commands under a heading: those before the Git commit, and those after. */
 function commandsBelow(heading: string): [string, string] {
   const [before = "false", after = "false"] = BLOCKS.filter(
     ({ language, headings }) => language === "sh" && headings.at(-1) === heading,

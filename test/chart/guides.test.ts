@@ -17,7 +17,10 @@ import { LocalTerminal, TIMEOUT_MS, twice, withFailures, WITHOUT_PODS } from "./
 
 const GLOBAL = "clusterroles,clusterrolebindings,validatingwebhookconfigurations";
 
-/** Names and a port that Herald can't share with MetalLB, and settings that it must keep. */
+/**
+ * Values for MetalLB's chart, with names and a port that Herald can't share with it, and with
+ * settings that Herald must keep.
+ */
 const METALLB_VALUES = {
   fullnameOverride: "lb",
   loadBalancerClass: "example.org/lb",
@@ -210,7 +213,7 @@ describe.each([
     const input = metalLbManifests().replaceAll("failurePolicy: Fail", "failurePolicy: Ignore");
     expect(await server.kubectl(["apply", "-f", "-"], { input })).toMatchObject({ code: 0 });
     await configureMetalLb();
-    // Its ports for metrics and health checks are Herald's.
+    // This MetalLB uses Herald's ports for metrics and health checks, so the chart refuses.
     const refusal = await guide.run("Switch step by step").catch(String);
     const ports = /^ {4}--set (.*)/m.exec(refusal)?.[1] ?? expect.fail(refusal);
     await killWhileInstalling(ports);
@@ -276,7 +279,7 @@ describe.each([
     }
   }
 
-  /** Leaves a release that Helm considers to be in progress. */
+  /** Kills Helm during an installation, which leaves a release that Helm considers in progress. */
   async function killWhileInstalling(values: string): Promise<void> {
     const flags = ["--namespace", NAMESPACE, "--kubeconfig", server.kubeconfig, "--set", values];
     const args = ["install", "herald", CHART, "--take-ownership", "--wait", ...flags];
@@ -289,7 +292,7 @@ describe.each([
     await exited;
   }
 
-  /** Herald is complete and upgradable, MetalLB is gone, and the advertisement is as before. */
+  /** Expects that Herald is complete and upgradable, MetalLB gone, and the advertisement intact. */
   async function expectOnlyHerald(metalLbSelector: string): Promise<void> {
     expect(await objectsWith(metalLbSelector)).toEqual([]);
     expect(await shell.run(`helm list --short ${HERE}`)).toBe("herald\n");

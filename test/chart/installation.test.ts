@@ -43,7 +43,7 @@ describe.skipIf(missing !== undefined)(
     });
     afterAll(() => server?.stop());
     beforeEach(({ onTestFailed }) => {
-      // Otherwise, nothing could be installed afterwards.
+      // Removes what a failed test has installed, because it would block the next installation.
       onTestFailed(async () => {
         for (const [name = "", namespace = ""] of [
           ["herald", NAMESPACE],
@@ -354,9 +354,9 @@ describe.skipIf(missing !== undefined)(
       const conversion = async (): Promise<unknown> =>
         JSON.parse((await run(["get", crd, "-o", "jsonpath={.spec.conversion}"])).stdout);
 
-      /** A CRD with MetalLB's conversion webhook, as in its chart and manifests. */
+      /** Gives the BGPPeer CRD a conversion webhook, as MetalLB's chart and manifests do. */
       async function leaveDefinition(): Promise<void> {
-        // An earlier test may have left it.
+        // An error is fine here, because an earlier test may have created the CRD.
         await server.kubectl(["create", "-f", join(CHART, "../../crds/bgppeer.yaml")]);
         const clientConfig = {
           service: { ...service, path: "/convert" },

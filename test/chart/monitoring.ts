@@ -10,15 +10,17 @@ import { pageBlocks } from "../lab/page-commands.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { find, renderedObjects } from "./objects.ts";
 
+/** The path of the guide whose examples the tests run. */
 export const MONITORING_GUIDE = "docs/guides/monitor.md";
 
-/** The values of each series, in the notation of promtool. */
+/** Prometheus time series: each name with its labels, and its values in promtool's notation. */
 export type Series = Readonly<Record<string, string>>;
 
 interface ScrapeJob {
   readonly relabel_configs: readonly object[];
 }
 
+/** An alerting rule in the chart's PrometheusRule. */
 export interface AlertRule {
   readonly alert: string;
   readonly for?: string;
@@ -40,6 +42,7 @@ export function alertRules(values: { prometheusRule?: object } & object = {}): A
   return (groups as { rules: AlertRule[] }[]).flatMap(({ rules }) => rules);
 }
 
+/** Returns the scrape job from the guide's example of prometheus.yml. */
 export function scrapeJobOfGuide(): ScrapeJob {
   const blocks = pageBlocks(readFileSync(join(CHECKOUT, MONITORING_GUIDE), "utf8"));
   const text = blocks.find(({ file }) => file === "prometheus.yml")?.text;

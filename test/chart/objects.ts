@@ -1,7 +1,8 @@
-/** Rendered manifests as objects. */
+/** Renders the chart, and parses its output into objects that tests can inspect. */
 import { loadAll } from "js-yaml";
 import { renderChart, type RenderOptions } from "../../scripts/chart-render.ts";
 
+/** The fields of a rendered container that tests read. */
 export interface Container {
   readonly name: string;
   readonly args: readonly string[];
@@ -10,6 +11,7 @@ export interface Container {
   readonly securityContext: Readonly<Record<string, unknown>>;
 }
 
+/** An RBAC rule in a Role or ClusterRole. */
 export interface Rule {
   readonly apiGroups?: readonly string[];
   readonly resources?: readonly string[];
@@ -18,7 +20,7 @@ export interface Rule {
   readonly verbs: readonly string[];
 }
 
-/** The fields of an object that tests read. */
+/** A Kubernetes object that the chart has rendered, with the fields that tests read. */
 export interface Rendered {
   readonly kind: string;
   readonly metadata: {
@@ -38,7 +40,7 @@ export interface Rendered {
 }
 
 /**
- * The chart's objects.
+ * Renders the chart with Helm, and returns its objects.
  *
  * @throws Error with Helm's message when it rejects the values.
  */

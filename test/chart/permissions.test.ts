@@ -86,7 +86,7 @@ function compare(
   return comparePermissions({ permissions: permissionsOf(objects), requests, home: HOME, ...more });
 }
 
-describe("rights that objects give", () => {
+describe("permissions that objects give", () => {
   test("belong to the workloads' ServiceAccounts, each one verb on one resource", () => {
     assert.deepEqual(permissionsOf(OBJECTS).map(describePermission), [
       "c: list services",
@@ -117,8 +117,8 @@ describe("rights that objects give", () => {
   });
 });
 
-describe("rights against requests", () => {
-  test("meet when each right was needed and each need was met", () => {
+describe("permissions against requests", () => {
+  test("meet when each permission was needed and each need was met", () => {
     assert.deepEqual(compare(REQUESTS), { missing: [], surplus: [], staleExemptions: [] });
   });
 
@@ -146,14 +146,14 @@ describe("rights against requests", () => {
     assert.deepEqual(surplus, ["c: list secrets in kube-system"]);
   });
 
-  test("call a right everywhere left over when its own namespace was enough", () => {
+  test("call a permission everywhere left over when its own namespace was enough", () => {
     const requests = REQUESTS.map((request) =>
       request.resource === "services" ? { ...request, namespace: HOME } : request,
     );
     assert.deepEqual(compare(requests).surplus, ["c: list services", "c: watch services"]);
   });
 
-  test("don't count a right for another object's name, another namespace or another user", () => {
+  test("don't count a permission for another object, namespace, or user", () => {
     const secret = REQUESTS.find(({ resource }) => resource === "secrets");
     assert.ok(secret);
     for (const change of [{ name: "other" }, { namespace: "default" }]) {
@@ -161,7 +161,7 @@ describe("rights against requests", () => {
         REQUESTS.map((request) => (request === secret ? { ...secret, ...change } : request)),
       );
       assert.equal(missing.length, 1);
-      assert.match(missing[0] ?? "", /by a right that is not the chart's$/);
+      assert.match(missing[0] ?? "", /by a permission that is not the chart's$/);
       assert.deepEqual(surplus, [`c: get secrets in ${HOME} named key`]);
     }
     assert.deepEqual(
@@ -201,7 +201,7 @@ describe("rights against requests", () => {
   });
 });
 
-describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
+describe.skipIf(findProgram("helm") === undefined)("the chart's permissions", () => {
   const permissions = (values: object): Permission[] =>
     permissionsOf(renderedObjects({ values: JSON.stringify(values) }));
 
@@ -255,7 +255,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
     );
     assert.ok(
       compare(requests, narrower).missing.includes(
-        `herald-speaker: list pods in ${HOME}, by a right that is not the chart's`,
+        `herald-speaker: list pods in ${HOME}, by a permission that is not the chart's`,
       ),
     );
   });
@@ -286,7 +286,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
       ({ verb, resource = "" }) =>
         !["get", "list", "watch"].includes(verb) && sensitive.test(resource),
     );
-    // An admission policy limits this one.
+    // The controller may patch the status of pods, but an admission policy limits how.
     assert.deepEqual(changing.map(describePermission), ["herald-controller: patch pods/status"]);
   });
 });

@@ -8,13 +8,13 @@ import type { Rendered } from "./objects.ts";
 const HTTP_CREATED = 201;
 const HTTP_FORBIDDEN = 403;
 
-/** One verb on one resource, or on one URL. */
+/** An RBAC permission of a ServiceAccount: one verb on one resource, or on one URL. */
 export interface Permission {
   /** Name of the ServiceAccount. */
   readonly user: string;
   readonly verb: string;
   readonly group?: string;
-  /** With the subresource, for example `services/status`. */
+  /** The resource, with its subresource if any, such as `services/status`. */
   readonly resource?: string;
   /** The namespace. If it's absent, the permission applies everywhere. */
   readonly namespace?: string;
@@ -23,7 +23,10 @@ export interface Permission {
   readonly url?: string;
 }
 
-/** A permission that can be unused, and the reason. `right` has the format of `describePermission`. */
+/**
+ * A permission that can be unused, and the reason. `permission` has the format of
+ * `describePermission`.
+ */
 export interface Exemption {
   readonly permission: string;
   readonly why: string;
@@ -67,7 +70,7 @@ export function permissionsOf(objects: readonly Rendered[]): Permission[] {
         .filter(({ kind, name }) => kind === "ServiceAccount" && users.has(name))
         .flatMap(({ name }) => expand(name, role.rules ?? [], namespace));
     });
-  // This verb only marks whom the admission policies restrict.
+  // The verb "obey" grants nothing. It only marks whom Herald's admission policies restrict.
   return withoutDuplicates(permissions.filter(({ verb }) => verb !== "obey"));
 }
 
@@ -93,7 +96,7 @@ function expand(
   );
 }
 
-/** The permissions of several renderings together, without duplicates. */
+/** Removes repeated permissions, such as those from several renderings of the chart. */
 export function withoutDuplicates(permissions: readonly Permission[]): Permission[] {
   return [
     ...new Map(
@@ -118,7 +121,7 @@ export function describePermission({
   return `${user}: ${verb} ${what}${inNamespace}${named}`;
 }
 
-/** The problems, one per line. Empty if permissions and requests match. */
+/** The differences between granted permissions and audited requests. Empty lists mean none. */
 export interface PermissionComparison {
   /** Requests that were denied, or that only the permissions of others allow. */
   readonly missing: readonly string[];
@@ -127,7 +130,7 @@ export interface PermissionComparison {
    * Herald's namespace.
    */
   readonly surplus: readonly string[];
-  /** Exceptions for permissions that were used, or that don't exist. */
+  /** Exemptions that aren't needed, because their permission was used or doesn't exist. */
   readonly staleExemptions: readonly string[];
 }
 
@@ -193,7 +196,10 @@ function needsOf({ subresource, resource, ...request }: AuditedRequest): Need[] 
   return alsoCreated ? [need, { ...need, verb: "create" }] : [need];
 }
 
-/** Kubernetes' roles system:public-info-viewer and system:basic-user allow these to everybody. */
+/**
+ * Whether Kubernetes allows the request to everybody, through its roles system:public-info-viewer
+ * and system:basic-user.
+ */
 function isPublic({ url, resource }: Need): boolean {
   return url === "/readyz" || resource === "selfsubjectaccessreviews";
 }
@@ -213,6 +219,7 @@ function allows(permission: Permission, need: Need): boolean {
 }
 
 function describeNeed(need: Need): string {
-  const outcome = need.code === HTTP_FORBIDDEN ? "refused" : "by a right that is not the chart's";
+  const outcome =
+    need.code === HTTP_FORBIDDEN ? "refused" : "by a permission that is not the chart's";
   return `${describePermission(need)}, ${outcome}`;
 }

@@ -77,7 +77,7 @@ function nodeOf(name: string): object {
   };
 }
 
-/** The node of each pod, or an empty text if it has none. */
+/** Returns the node of each pod, or an empty string for a pod that isn't scheduled. */
 async function nodesOfPods(flags: string): Promise<string[]> {
   const output = `--output 'jsonpath={range .items[*]}{.spec.nodeName},{end}'`;
   return (await shell.run(`kubectl get pods ${flags} ${output}`)).split(",").slice(0, -1);

@@ -1,4 +1,7 @@
-/** MetalLB's release gets Herald's chart, and then its own again. No pod runs. */
+/**
+ * Tests the switch from MetalLB and back: the Helm release "metallb" is upgraded to Herald's chart,
+ * and then to MetalLB's again. The API server is real, but no pod runs.
+ */
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { load } from "js-yaml";
@@ -12,7 +15,10 @@ import { compatibleChart, Release } from "../peers/metallb/release.ts";
 import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
 import { LocalTerminal, WITHOUT_PODS } from "./terminal.ts";
 
-/** FRR is on by default. Without pods, a webhook that must answer would refuse the pool. */
+/**
+ * MetalLB's default values, which include FRR. Only the webhook is optional here, because no pod
+ * answers it, and it would otherwise refuse the pool.
+ */
 const DEFAULTS = { crds: { validationFailurePolicy: "Ignore" } };
 /** A copy of all of MetalLB's values, with its ports, and with a name for its workloads. */
 const COPIED = {
@@ -21,7 +27,7 @@ const COPIED = {
   fullnameOverride: "metallb",
 };
 
-/** What a user's chart has next to its dependency on MetalLB's. */
+/** The templates of a user's own chart, which has MetalLB's chart as a dependency. */
 const OWN_TEMPLATES = `${pool("lan", ["192.0.2.0/24"])}${advertisement("lan")}
 ---
 apiVersion: metallb.io/v1beta2
@@ -124,7 +130,7 @@ test("replaces the chart of MetalLB 0.16 with its defaults, and returns to it", 
     shell.run(`kubectl get daemonsets ${HERE} --output 'jsonpath={.items[*].metadata.name}'`);
   expect(await daemonSets()).toBe("metallb-frr-k8s metallb-speaker");
 
-  // Its ports for metrics and health checks are Herald's.
+  // MetalLB 0.16 uses Herald's ports for metrics and health checks, so the chart refuses.
   await guide.run("1. Keep MetalLB's speakers");
   const refusal = await guide.run("2. Change the chart").catch(String);
   expect(refusal).toContain("the same host ports");
@@ -297,7 +303,7 @@ test("leaves CRDs that a release of another name can take over", async () => {
   expect(await usersResources()).toBe(resources);
 });
 
-/** The guide for Helm, whose way back leads to the first revision. */
+/** Opens the migration guide, to run its commands. Its rollback goes to the first revision. */
 function openGuide(terminal: LocalTerminal, more: Record<string, string> = {}): PageCommands {
   const guide = new PageCommands(terminal, "docs/guides/migrate-from-metallb.md", {
     ...WITHOUT_PODS,
@@ -330,7 +336,10 @@ async function configure(): Promise<void> {
   await writeCertificates("controller");
 }
 
-/** Does what a running controller does. Server-side apply can't remove another manager's fields. */
+/**
+ * Writes the webhooks' CA bundles, as a running controller does. A later server-side apply can't
+ * remove these fields, because they have another field manager.
+ */
 async function writeCertificates(manager: string): Promise<void> {
   const value = Buffer.from(`${server.certificateAuthority}\n${manager}`).toString("base64");
   for (const [object, webhook] of [

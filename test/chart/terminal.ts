@@ -6,13 +6,17 @@ import { CHECKOUT, programPath } from "../../lab/programs.ts";
 import type { ApiServer, KubectlResult } from "../apiserver/api-server.ts";
 import type { Terminal } from "../lab/page-commands.ts";
 
-/** A migration with failures runs about a hundred commands, also on a busy machine. */
+/**
+ * The timeout of a script. A migration with `withFailures` runs about a hundred commands, and the
+ * machine can be busy.
+ */
 export const TIMEOUT_MS = 900_000;
 const MAX_OUTPUT = 16 * 1024 * 1024;
 
 /** Replacements for the commands that would wait for pods. */
 export const WITHOUT_PODS = { "rollout status": "get" } as const;
 
+/** Runs shell commands on this machine, with kubectl and Helm set up for a test's API server. */
 export class LocalTerminal implements Terminal {
   readonly kubeconfig: string;
   readonly helmPath: string;
@@ -86,7 +90,7 @@ step
 `;
 }
 
-/** A script that runs a step, and repeats it. */
+/** Returns a script that runs a guide's step twice, to show that repeating it does no harm. */
 export function twice(step: string): string {
   return step + step;
 }

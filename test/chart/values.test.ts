@@ -12,7 +12,7 @@ import { containerOf, find, nullsIn, renderedObjects } from "./objects.ts";
 
 const hasHelm = findProgram("helm") !== undefined;
 
-/** Values, and a part of the message. */
+/** Values that the chart must refuse, each with a part of the expected message. */
 const REFUSED: readonly (readonly [values: string, answer: string])[] = [
   [
     "configInline: {address-pools: []}",
@@ -100,7 +100,10 @@ const DIGEST = `sha256:${"0".repeat(64)}`;
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** `base`, and null for each section at this depth, except where null removes a default. */
+/**
+ * Returns the values `base`, with null added for each section of the defaults at this depth. It
+ * skips the sections in which null would remove a default, such as labels.
+ */
 function emptySections(section: Values, depth: number, base: Values = {}): Values {
   const isSection = ([name, value]: [string, unknown]): boolean =>
     value?.constructor === Object && !/^(labels|securityContext|.*trategy|tlsConfig)$/.test(name);

@@ -20,7 +20,7 @@ async function kubectl(args: string, input = ""): Promise<string> {
   return stdout.trim();
 }
 
-/** The plain manifests after kustomize. */
+/** Returns Herald's plain manifests after kustomize has applied these transformers. */
 function kustomize(transformers: object): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "herald-kustomize-"));
   writeFileSync(join(directory, "herald.yaml"), manifests());
@@ -37,13 +37,17 @@ async function remove(text: string): Promise<void> {
   await kubectl("delete --wait=false --filename -", documents.join("---\n"));
 }
 
-/** "allowed", or the API server's error. */
+/** Runs kubectl. Returns "allowed" if it succeeds, and otherwise the API server's error. */
 async function outcome(args: string, input: object): Promise<string> {
   const { code, stderr } = await server.kubectl(args.split(" "), { input: JSON.stringify(input) });
   return code === 0 ? "allowed" : stderr;
 }
 
-/** @param as kubectl's flags for impersonation */
+/**
+ * Tries to change a pod's IP, which the policy forbids to the controller.
+ *
+ * @param as kubectl's flags for impersonation
+ */
 function changePodIp(as: string): Promise<string> {
   const patch = JSON.stringify({ status: { podIP: "10.9.9.9", podIPs: [{ ip: "10.9.9.9" }] } });
   return outcome(`patch pod victim --subresource=status --type=merge --patch=${patch} ${as}`, {});

@@ -80,7 +80,7 @@ describe.skipIf(found.kind === "missing")(
       ]);
     }
 
-    /** Cells of the table, split at the starts of the columns. */
+    /** Returns the header and the first row of `kubectl get`, with " | " between the columns. */
     async function printed(
       resource: string,
       ...flags: string[]

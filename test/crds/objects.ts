@@ -3,7 +3,7 @@
  * message.
  */
 
-/** A resource to apply. */
+/** A custom resource, as a test passes it to `kubectl apply`. */
 export interface Manifest {
   readonly apiVersion: string;
   readonly kind: string;
@@ -45,7 +45,7 @@ const selector = {
   matchExpressions: [{ key: "c", operator: "In", values: ["d"] }],
 };
 
-/** The name says what is special about the object. */
+/** Objects that the API server must accept, each after a name that says what is special. */
 export const accepted: readonly (readonly [string, Manifest])[] = [
   [
     "a pool of every form of entry",
@@ -187,7 +187,7 @@ export const accepted: readonly (readonly [string, Manifest])[] = [
   ],
 ];
 
-/** Objects with a part of the expected error message. */
+/** Objects that the API server must refuse, each with a part of the expected error message. */
 export const refused: readonly (readonly [Manifest, string])[] = [
   [manifest("IPAddressPool", undefined), "spec: Required value"],
   [manifest("IPAddressPool", {}), "spec.addresses: Required value"],

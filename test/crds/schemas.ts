@@ -23,7 +23,11 @@ interface Definition {
   readonly spec: { versions: { name: string; schema: { openAPIV3Schema: Schema } }[] };
 }
 
-/** @param file such as "bgppeer" */
+/**
+ * Reads the OpenAPI schema of one version of a CRD.
+ *
+ * @param file the CRD's file in crds/, without its ending, such as "bgppeer"
+ */
 export function schemaOf(file: string, version = "v1beta1"): Schema {
   const text = readFileSync(new URL(`../../crds/${file}.yaml`, import.meta.url), "utf8");
   const found = (load(text) as Definition).spec.versions.find(({ name }) => name === version);

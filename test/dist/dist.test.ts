@@ -53,7 +53,7 @@ async function start(
   }
 }
 
-test("dist holds Herald's programs and koffi's binary", async () => {
+test("dist has Herald's programs and koffi's binary", async () => {
   expect(readdirSync(dist)).toEqual(
     expect.arrayContaining([
       "controller.mjs",
@@ -161,7 +161,7 @@ async function outputUntil(event: string, program: string, args: string[]): Prom
       "current-context": "none",
     }),
   );
-  // A new network namespace, so that no packet leaves the machine.
+  // The program runs in a new network namespace, so that no packet leaves the machine.
   const script = 'ip link set lo up && exec "$@" 2>&1';
   const isolated = ["--net", "sh", "-c", script, "sh", process.execPath];
   const child = spawn("unshare", [...isolated, join(dist, program), ...args], {

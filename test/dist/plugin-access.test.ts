@@ -13,9 +13,9 @@ import { findProgram } from "../../lab/programs.ts";
 import { type IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
 import { buildPlugin } from "../../scripts/build-plugin.ts";
 
-/** Only the proxies resolve this name (RFC 6761 §6.4). */
+/** A host name that DNS never resolves (RFC 6761 §6.4), so that only the proxies can reach it. */
 const PRIVATE_HOST = "api.cluster.invalid";
-/** The plugin's conclusion from an empty list, so it proves that the response arrived. */
+/** What the plugin says when the API server returns empty lists. It proves that they arrived. */
 const EMPTY_CLUSTER = "Herald isn't installed in this cluster";
 const VALID_TOKEN = idToken({ expiresInSeconds: 3_600 });
 const EXPIRED_TOKEN = idToken({ expiresInSeconds: -3_600 });
@@ -164,7 +164,7 @@ function serveEmptyCluster(request: http.IncomingMessage, response: http.ServerR
   else respond(response, 401, { reason: "Unauthorized" });
 }
 
-/** Discovery, and a token endpoint that rotates refresh tokens (RFC 6749 §6). */
+/** Serves OIDC discovery, and a token endpoint that rotates refresh tokens (RFC 6749 §6). */
 async function serveOidcIssuer(
   request: http.IncomingMessage,
   response: http.ServerResponse,
@@ -187,7 +187,7 @@ async function serveOidcIssuer(
   });
 }
 
-/** Supports only CONNECT (RFC 9110 §9.3.6). */
+/** Creates an HTTP proxy that supports only CONNECT (RFC 9110 §9.3.6). */
 function createHttpProxy(): net.Server {
   return http.createServer().on("connect", (request, client: net.Socket) => {
     proxiedHosts.push(new URL(`https://${request.url}`).hostname);
@@ -196,7 +196,7 @@ function createHttpProxy(): net.Server {
   });
 }
 
-/** Supports only CONNECT to a domain name, without authentication (RFC 1928). */
+/** Creates a SOCKS5 proxy for only CONNECT to a domain name, without authentication (RFC 1928). */
 function createSocksProxy(): net.Server {
   const noAuthentication = Uint8Array.of(5, 0);
   const succeeded = Uint8Array.of(5, 0, 0, 1, 0, 0, 0, 0, 0, 0);

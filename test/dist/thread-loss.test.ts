@@ -85,7 +85,7 @@ async function start(program: string): Promise<{
   };
 }
 
-/** The part of a fake that sends heartbeats until it receives a command. */
+/** The source code with which each fake packet thread begins. It sends a heartbeat every 50 ms. */
 const alive = `
 import { workerData } from "node:worker_threads";
 const time = new BigInt64Array(workerData.heartbeat, 0, 1);
@@ -94,7 +94,11 @@ const beats = setInterval(() => Atomics.store(time, 0, process.hrtime.bigint()),
 
 test.each([
   ["throws", `setTimeout(() => { throw new Error("poll: EBADF"); }, 300);`, "poll: EBADF"],
-  ["ends without a word", "setTimeout(() => process.exit(0), 300);", "the thread ended by itself"],
+  [
+    "ends without an error",
+    "setTimeout(() => process.exit(0), 300);",
+    "the thread ended by itself",
+  ],
 ])(
   "a packet thread that %s takes the process along, with code 1 and a line that says why",
   async (_how, program, reason) => {

@@ -11,6 +11,7 @@ import type { FuzzTarget } from "./fuzz-target.ts";
  */
 const MAX_OUTPUTS = 200;
 
+/** The fuzz target that passes its input to a BGP session that has just connected. */
 export const bgpTargets: readonly FuzzTarget[] = [
   {
     name: "bgp-session",

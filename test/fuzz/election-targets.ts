@@ -74,7 +74,7 @@ const message: FuzzTarget = {
     if (decoded === "malformed") {
       throw new DecodeError(decoded, { offset: 0, clause: "message between speakers" });
     }
-    // Messages of a later version are skipped.
+    // Any other string is a reason to skip a valid datagram, such as one of a later version.
     if (typeof decoded === "string") return;
     const [again = bytes] = envelopes().pack(decoded);
     check(
@@ -85,12 +85,12 @@ const message: FuzzTarget = {
 };
 
 const plantedBug: FuzzTarget = {
-  name: "canary-speaker-message",
+  name: "planted-bug-speaker-message",
   seeds,
   hasPlantedBug: true,
   run(bytes) {
     // A decoder that looks up the type by its number, and doesn't check whether it exists.
-    const reader = new ByteReader(bytes, { clause: "canary" });
+    const reader = new ByteReader(bytes, { clause: "planted bug" });
     reader.skip(1);
     const kinds = [1, 2, 3, 4];
     const kind = kinds[reader.u8()];
@@ -98,4 +98,5 @@ const plantedBug: FuzzTarget = {
   },
 };
 
+/** The fuzz target for the decoder of the speakers' messages, and one with a planted bug. */
 export const electionTargets: readonly FuzzTarget[] = [message, plantedBug];

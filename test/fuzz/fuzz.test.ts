@@ -27,7 +27,7 @@ describe("fuzz", () => {
   );
 
   test.each(targets.filter(({ hasPlantedBug }) => hasPlantedBug === true))(
-    "$name is found out",
+    "the bug in $name is found",
     (target) => {
       expect(fuzz(target, options).finding).toBeDefined();
     },

@@ -4,29 +4,28 @@ import { type Random, seededRandom } from "../../lib/runtime/random.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 
+/** The outcome of fuzzing one target. `runs` is the number of inputs that were tried. */
 export interface FuzzResult {
   readonly runs: number;
-  /**
-   * Number of accepted and of rejected inputs. If all inputs are rejected, the fuzzer tests
-   * nothing.
-   */
+  /** Number of inputs that the decoder accepted. If it rejects all, the fuzzer tests nothing. */
   readonly accepted: number;
   /** The first input that caused an error in the decoder. */
   readonly finding?: { readonly bytes: Uint8Array; readonly error: unknown };
 }
 
+/** The seed of the fuzzer's random numbers, and how long it runs. */
 export interface FuzzOptions {
   readonly seed: number;
   /** Number of inputs to try. */
   readonly inputs: number;
 }
 
-/** Longest input. */
+/** The length to which an input is truncated after the fuzzer has repeated a part of it. */
 const MAX_INPUT_BYTES = 512;
 /** Bytes that often cause errors in decoders. */
 const INTERESTING: readonly number[] = [0, 1, 3, 4, 5, 0x7f, 0x80, 0xfe, 0xff];
 
-/** Tries changed examples until it has tried enough, or until one causes an error. */
+/** Runs the target on mutated copies of its valid inputs, until one finds a bug or all are done. */
 export function fuzz(target: FuzzTarget, options: FuzzOptions): FuzzResult {
   const random = seededRandom(options.seed);
   const seeds = target.seeds();

@@ -1,8 +1,8 @@
 /**
  * `node test/fuzz/main.ts [--inputs N] [TARGET ...]`: gives each target N inputs (100,000), and
- * prints one line per target. Exits with 1 if a decoder has an error, or if the fuzzer doesn't find
- * the error in a canary. The input is printed, so that you can make it a vector. There is always a
- * canary.
+ * prints one line per target. It exits with 1 if it finds a bug in a decoder, and prints the input,
+ * so that you can make it a test vector. The targets with a planted bug always run, and it also
+ * exits with 1 if it misses one of those bugs.
  */
 
 import { parseArgs } from "node:util";

@@ -1,4 +1,7 @@
-/** A node's token can write any status that passes its CRD. None may do lasting harm. */
+/**
+ * An attacker with one node's token can write any status that passes its CRD. These tests generate
+ * such statuses, and expect that none does lasting harm to the plugin or the controller.
+ */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { herald } from "../../cli/command-fake.ts";
@@ -20,7 +23,7 @@ import { seededRandom } from "../../lib/runtime/random.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
 
-/** By field: values that make a status count. */
+/** Realistic values for the fields whose names match, so that Herald doesn't ignore the status. */
 const PLAUSIBLE: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^serviceName$/, ["web", "routed"]],
   [/^serviceNamespace$/, ["default"]],
@@ -34,10 +37,10 @@ const PLAUSIBLE: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^reason$/, ["LeaderDead", "HandedOver"]],
 ];
 const ODD_TEXTS = ["", "/", "a/b/c", "..", ":::", "0", "constructor", "toString", "__proto__"];
-/** The API server takes all of these for a date and a time, unlike `Date.parse`. */
+/** Texts that the API server accepts as a date-time, although `Date.parse` refuses some. */
 const TIMES = [NOW, "0000-01-01T00:00:00Z", "9999-12-31t23:59:59x9+99:99", `${NOW}Tail`];
 const INTEGERS = [0, 1, 80, -1, 65_536, 2 ** 31, 2 ** 62, -(2 ** 62)];
-/** More than fit into the arguments of a function, and few enough for etcd. */
+/** A list length that exceeds the limit on a function's arguments, but still fits into etcd. */
 const HUGE_LIST = 200_000;
 
 function textsOf(

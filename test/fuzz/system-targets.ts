@@ -47,7 +47,7 @@ function linkMessage(type: number): Uint8Array {
     .finish();
 }
 
-/** The same for its address 10.9.0.1/24: header, ifaddrmsg, IFA_ADDRESS, IFA_LOCAL. */
+/** The kernel's message about an address: header, ifaddrmsg, IFA_ADDRESS, IFA_LOCAL. */
 function addressMessage(type: number): Uint8Array {
   const writer = new ByteWriter(40, "little").u32(40).u16(type).u16(2).u32(1).u32(0);
   writer.u8(2).u8(24).u8(0x80).u8(0).u32(2);
@@ -141,7 +141,7 @@ const socketAddress: FuzzTarget = {
   },
 };
 
-/** The Service that is tested. The frames in the seeds acknowledge 0. */
+/** The SYN that the fuzzed frames answer. Its sequence number wraps, so they acknowledge 0. */
 const attempt: TcpAttempt = {
   source: parseIpAddress("192.0.2.1"),
   target: parseIpAddress("192.0.2.80"),
@@ -176,4 +176,5 @@ const tcpAnswer: FuzzTarget = {
   },
 };
 
+/** The fuzz targets for netlink messages, routing tables, socket addresses, and TCP replies. */
 export const systemTargets: readonly FuzzTarget[] = [netlink, routes, socketAddress, tcpAnswer];

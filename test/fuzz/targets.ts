@@ -214,12 +214,12 @@ const bfd: FuzzTarget = {
 };
 
 const plantedBug: FuzzTarget = {
-  name: "canary",
+  name: "planted-bug",
   seeds: arpSeeds,
   hasPlantedBug: true,
   run(bytes) {
     // A decoder with a typical bug: it doesn't check a length.
-    const reader = new ByteReader(bytes, { clause: "canary" });
+    const reader = new ByteReader(bytes, { clause: "planted bug" });
     reader.skip(18);
     const length = reader.u8();
     const table = new Uint8Array(16);
@@ -227,6 +227,7 @@ const plantedBug: FuzzTarget = {
   },
 };
 
+/** All fuzz targets, including those with a planted bug. */
 export const targets: readonly FuzzTarget[] = [
   arp,
   responder,

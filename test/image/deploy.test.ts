@@ -13,7 +13,7 @@ import { CHECKOUT } from "../../lab/programs.ts";
 const UNIX = "bash cat cp dirname gzip make mkdir mktemp mv rm sed sort tail tar".split(" ");
 const DIGEST = `sha256:${"1".repeat(64)}`;
 
-/** The branches of a shell's `case` for the arguments of each fake. */
+/** What each fake program prints, as branches of a shell's `case` over its arguments. */
 const FAKES = {
   // The digests are where the real one prints them: `pushList` in docker/cli's manifest/push.go,
   // and `pushTag` in moby's distribution/push_v2.go.
@@ -35,7 +35,12 @@ interface Result {
   readonly calls: string;
 }
 
-/** @param env NODES has the architectures of the nodes. A call that contains FAILING fails. */
+/**
+ * Runs `make` with fake docker, kubectl, and helm.
+ *
+ * @param env `NODES` lists the nodes' architectures. Each call of a fake that contains `FAILING`
+ *   fails.
+ */
 function make(args: string, env: { NODES?: string; FAILING?: string } = {}): Result {
   const bin = mkdtempSync(join(tmpdir(), "herald-deploy-test-"));
   onTestFinished(() => rmSync(bin, { recursive: true }));

@@ -13,8 +13,8 @@ const folder = mkdtempSync(join(tmpdir(), "herald-package-test-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 /**
- * @returns path of the archive, in its own directory. It doesn't exist if the chart has another
- *   version than Herald.
+ * Packs the chart with scripts/package into a new directory, and returns the archive's path. No
+ * file has that path if the chart has another version than Herald.
  */
 function packChart(name: string): string {
   execFileSync(join(CHECKOUT, "scripts/package"), [join(folder, name), "example.org/herald"], {

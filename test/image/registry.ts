@@ -9,10 +9,11 @@ import { eventually } from "../../lab/eventually.ts";
 import { WITHIN } from "../../lab/observers/observe.ts";
 import { issueCertificate } from "../../lib/server/certificates.ts";
 
+/** A running OCI registry for images and charts. */
 export interface Registry {
-  /** IP address and port. */
+  /** The registry's IP address and port, such as "127.0.0.1:41234". */
   readonly host: string;
-  /** Path of its self-signed certificate. */
+  /** The path of the registry's self-signed certificate. */
   readonly certificate: string;
   /**
    * With these variables, Podman and Helm trust the registry. Podman builds as `make image` does,

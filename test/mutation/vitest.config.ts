@@ -9,12 +9,15 @@ const ASSIGNMENT = ["allocator", "assignment", "reconcile", "scenarios"].map(
   (name) => `controller/${name}`,
 );
 const directories = ASSIGNMENT.includes(directory) ? ASSIGNMENT : [directory];
-/** Most tests of the main thread's parts run a whole speaker. */
+/** More tests for a part of the speaker's main thread, most of whose tests run a whole speaker. */
 const SPEAKERS = directory.startsWith("speaker/main-thread/")
   ? ["speaker/main-thread/{speaker,scenarios/*}.test.ts"]
   : [];
 
-/** A run ends at its first failure, and one file often fails for many neighboring mutants. */
+/**
+ * Runs the test files that failed last time first, and then the shortest. A mutant's run ends at
+ * its first failure, and one file often fails for many neighboring mutants.
+ */
 class FailedThenShortestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const costOf = (file: TestSpecification): number => {

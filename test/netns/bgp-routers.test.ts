@@ -129,7 +129,7 @@ function planFor(
   };
 }
 
-/** What each odd router does, and what the user reads then. */
+/** What each misbehaving router does, and the problem that its session must report, if any. */
 const MISBEHAVIORS: Readonly<
   Record<string, readonly [behave: (socket: Socket) => void, problem: RegExp | undefined]>
 > = {
@@ -204,7 +204,7 @@ test.skipIf(reason !== undefined)(
         if (sessions.status(name)?.state === "Established") established.add(name);
         else if (established.has(name)) interrupted.add(name);
       },
-      // The odd routers are programs on this machine.
+      // The misbehaving routers run in this process, so they are reached outside the namespace.
       connect: (target, events) =>
         target.port === 179
           ? inNetworkNamespace(pair.speaker, () => connectToRouter(target, events))

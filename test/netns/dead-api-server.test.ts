@@ -5,7 +5,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { withSkipReason } from "../skip-reason.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
-/** Like connection tracking, drops all packets of the first connection, and none of the others. */
+/**
+ * nftables rules that drop all packets of the first connection, and none of later ones. That's the
+ * effect of a conntrack entry that still points to a dead API server.
+ */
 const RULES = `table inet dead {
   set first { type inet_service; size 1; flags dynamic; }
   chain in {

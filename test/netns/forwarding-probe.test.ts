@@ -25,7 +25,7 @@ const FAMILIES = [
 describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)(
   "the forwarding probe with $iptables",
   ({ iptables, own, from, address, pod }) => {
-    /** A node without rules. */
+    /** Creates a network namespace that stands for a node, without netfilter rules. */
     function makeNode(): { ip(args: string): void; addRule(rule: string): void; probe(): boolean } {
       const pair = makeVethPair("probe");
       onTestFinished(() => pair.remove());

@@ -20,6 +20,7 @@ import {
 } from "./hostile-requests.ts";
 import { type Assignment, USER_NAMESPACE, MAX_READS } from "./ordinary-user.ts";
 
+/** How the controller served the ordinary user during the attacks. */
 export interface AttackReport {
   /**
    * For each attack: the number of Services that the ordinary user created meanwhile, and the
@@ -30,7 +31,7 @@ export interface AttackReport {
     readonly services: number;
     readonly mostReads: number;
   }[];
-  /** What happened to the controller, if anything did. */
+  /** What went wrong with the controller, such as a crash. Empty if nothing did. */
   readonly problems: readonly string[];
 }
 
@@ -102,7 +103,7 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<AttackReport>
   const assignments: Assignment[] = [];
   const attacks: AttackReport["attacks"][number][] = [];
   const problems: string[] = [];
-  /** The first Service that the user creates from now on. */
+  /** Waits for the result of the first Service that the ordinary user creates from now on. */
   const nextAssignment = (what: string): Promise<Assignment> => {
     const now = Date.now();
     const find = (): Assignment | undefined => assignments.find((each) => each.createdAtMs > now);
@@ -140,7 +141,7 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<AttackReport>
   return { attacks, problems };
 }
 
-/** Resolves when the controller leads, and its webhooks answer. */
+/** Starts a controller, and resolves when it's active and its webhooks answer. */
 async function startController(): Promise<Child> {
   const earlier = existsSync(logFile) ? readFileSync(logFile, "utf8").length : 0;
   const controller = new Child({

@@ -14,8 +14,9 @@ export const HOSTILE_NAMESPACE = "hostile";
 /** An address that Services of the hostile user share. */
 export const SHARED_ADDRESS = "10.9.0.1";
 
+/** The API server that an attack uses, and how long the attack may last. */
 export interface AttackTarget {
-  /** The API server. */
+  /** The URL of the API server. */
   readonly url: string;
   /** Token of the hostile user. */
   readonly token: string;
@@ -23,6 +24,7 @@ export interface AttackTarget {
   readonly attackMs: number;
 }
 
+/** One way to overload or crash the controller. `run` resolves when the attack has ended. */
 export interface Attack {
   readonly name: string;
   run(target: AttackTarget): Promise<void>;
@@ -44,8 +46,8 @@ const LOOPS = 16;
 const agent = new Agent({ keepAlive: true, maxSockets: LOOPS, rejectUnauthorized: false });
 
 /**
- * The status code; 0 when no answer came. It waits for a slow server, so that requests don't pile
- * up there.
+ * Sends a POST, and returns the status code, or 0 if no answer came. It waits for a slow server, so
+ * that requests don't pile up there.
  */
 function send(
   url: string,
@@ -119,8 +121,8 @@ function createService(
 }
 
 /**
- * Pairs with the same effect on a 32-bit FNV-1a hash of "hostile/s...": any choice of one from each
- * pair gives the same hash.
+ * Pairs of strings for names whose hashes collide. Any name made of one string from each pair gives
+ * "hostile/s..." the same 32-bit FNV-1a hash.
  */
 const COLLIDING =
   "k2vcde/f4zkmc rl8dmm/rpe9xd lfkti3/wrru98 lrrjpi/7g337n y92jlk/brred6 " +
@@ -132,7 +134,7 @@ function collidingName(number: number): string {
     .join("")}`;
 }
 
-/** A body of `size` bytes with as many values as fit. */
+/** Returns a ConversionReview of about `size` bytes, with as many JSON values as fit. */
 function hugeReview(size: number): string {
   return (
     '{"apiVersion":"apiextensions.k8s.io/v1","kind":"ConversionReview",' +
@@ -141,6 +143,7 @@ function hugeReview(size: number): string {
   );
 }
 
+/** All attacks, in the order in which they run. */
 export const ATTACKS: readonly Attack[] = [
   {
     // One after the other: each costs the API server more than a second, and the API server isn't
@@ -212,7 +215,7 @@ export const ATTACKS: readonly Attack[] = [
       ),
   },
   {
-    // `test/ports/` measures what each of them costs.
+    // The tests in `test/ports/` measure the CPU time and memory that each client costs.
     name: "each hostile client for a second, on all ports",
     async run() {
       for (const client of HOSTILE_CLIENTS) {

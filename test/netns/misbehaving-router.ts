@@ -19,11 +19,12 @@ export const OPEN_AND_KEEPALIVE = Buffer.concat([
   encodeMessage(MessageType.keepalive),
 ]);
 
+/** A TCP server on loopback that plays a BGP router. The test decides what it sends. */
 export class MisbehavingRouter {
   readonly #server: Server;
   readonly #sockets: Socket[] = [];
 
-  /** @param behave gets each connection */
+  /** Creates a router that calls `behave` with each connection that it accepts. */
   constructor(behave: (socket: Socket) => void) {
     this.#server = createServer({ allowHalfOpen: true }, (socket) => {
       this.#sockets.push(socket.on("error", () => {}));
@@ -31,7 +32,7 @@ export class MisbehavingRouter {
     });
   }
 
-  /** Returns the port on 127.0.0.1. */
+  /** Starts to listen on 127.0.0.1, and returns the port. */
   async start(): Promise<number> {
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     return (this.#server.address() as AddressInfo).port;

@@ -15,8 +15,9 @@ import { PATIENCE_MS } from "../patience.ts";
 export const USER_NAMESPACE = "everyday";
 
 /**
- * One Service. Its wait is a count, because a slow API server or a busy machine delays the user's
- * requests as much as the controller's.
+ * How long one Service waited for its address. The wait is a count of reads instead of a time,
+ * because a slow API server or a busy machine delays the user's requests as much as the
+ * controller's.
  */
 export interface Assignment {
   /** When the API server had created it, in milliseconds since 1970. */
@@ -27,7 +28,7 @@ export interface Assignment {
 
 /** Pause before each read (milliseconds). */
 const PAUSE_MS = 50;
-/** The user gives up after so many reads. On a quiet machine, they take 30 s. */
+/** The number of reads after which the user gives up. On an idle machine, they take 30 s. */
 export const MAX_READS = 600;
 
 if (process.send !== undefined) await main();

@@ -3,7 +3,7 @@
 import { createPoller } from "../../speaker/linux/poll.ts";
 import { PATIENCE_MS } from "../patience.ts";
 
-/** For a packet that must not come, or that the test sends again if it's lost. */
+/** A short wait, for a packet that must not come, or that the test sends again if it's lost. */
 export const BRIEFLY_MS = 100;
 
 /** Returns the first result of `read`, or undefined if the socket has nothing within this time. */

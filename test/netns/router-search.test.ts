@@ -12,7 +12,7 @@ test.skipIf(reason !== undefined)(
     const pair = makeVethPair("router");
     onTestFinished(() => pair.remove());
     const ends = [pair.speaker, pair.client].map((node, index) => {
-      // Without it, the interface can't send before duplicate address detection ends.
+      // Without "nodad", the interface can't send until duplicate address detection has ended.
       pair.ip(node, "address", "add", `fe80::${index + 1}/64`, "dev", "eth0", "nodad");
       return search(node);
     });
@@ -22,7 +22,7 @@ test.skipIf(reason !== undefined)(
   },
 );
 
-/** Returns why the connection ended. */
+/** Searches for an unnumbered BGP peer on the node's eth0, and returns why the search ended. */
 function search(node: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const connection = inNetworkNamespace(node, () =>
@@ -38,7 +38,7 @@ function search(node: string): Promise<string> {
         {
           onConnected: () => {},
           onReceived: () => {},
-          // A BGP session answers each end with a close.
+          // Closes the connection when it has ended, as a BGP session does.
           onEnd: (text) =>
             void Promise.resolve()
               .then(() => connection.close())

@@ -12,9 +12,11 @@ import {
   type PacketSocket,
 } from "../../speaker/linux/sockets/packet-socket.ts";
 
+/** Two network namespaces whose interfaces eth0 are the ends of one veth pair. */
 export interface VethPair {
-  /** Names of the namespaces. */
+  /** The name of the namespace for the code under test. */
   readonly speaker: string;
+  /** The name of the namespace for the other host. */
   readonly client: string;
   /** Runs `ip ARGS` in a namespace. */
   ip(namespace: string, ...args: readonly string[]): void;
@@ -34,7 +36,7 @@ export function whyNoNamespaces(): string | undefined {
   }
 }
 
-/** Creates a pair. `label` distinguishes it from others in this process. */
+/** Creates two connected namespaces. `label` tells their names from others of this process. */
 export function makeVethPair(label: string): VethPair {
   const stem = `hrld-${process.pid}-${label}`;
   const speaker = `${stem}-s`;

@@ -4,27 +4,32 @@ import { connect, createSecureContext } from "node:tls";
 import { pause } from "../../lab/poll.ts";
 import { DEFAULT_LIMITS, type PortLimits } from "../../lib/server/connections.ts";
 
+/** An HTTP port of Herald that a test attacks. */
 export interface Port {
   readonly host: string;
   readonly port: number;
   readonly tls: boolean;
   /** A method and a path that the port serves, such as "GET /healthz". */
   readonly route: string;
-  /** DEFAULT_LIMITS when absent. */
+  /** The limits that the server enforces on this port. The default is `DEFAULT_LIMITS`. */
   readonly limits?: PortLimits;
 }
 
 /** Connects once, and does harm until the server closes the connection. */
 type Act = (port: Port) => Socket;
 
+/** One kind of attack on an HTTP port, such as huge headers or a slow body. */
 export interface HostileClient {
   readonly name: string;
-  /** Connections at a time, beyond the port's limit. If negative, the server keeps them all. */
+  /**
+   * How many more connections the client keeps open than the port's limit allows. With a negative
+   * number, it stays below the limit, so the server accepts all of them.
+   */
   readonly excess: number;
   readonly act: Act;
 }
 
-/** A context for each connection would keep the client busier than the server. */
+/** TLS options with one shared context. A new one per connection would slow the attack down. */
 const UNVERIFIED = { secureContext: createSecureContext(), rejectUnauthorized: false };
 
 function head({ route }: Port, ...fields: string[]): string {
@@ -53,7 +58,7 @@ function trickle(socket: Socket, first: string): Socket {
   return socket.resume().once("close", () => clearInterval(timer));
 }
 
-/** Sends the next request when something has come back. */
+/** Sends a request, and another one whenever the server has sent something. */
 function converse(socket: Socket, request: () => string): Socket {
   socket.write(request());
   return socket.on("data", () => socket.write(request()));
@@ -81,6 +86,7 @@ const LONG_HELLO = ["\x01", "\x02", "\x00", "\x00"].map(record).join("");
 const kept = (name: string, act: Act): HostileClient => ({ name, excess: -4, act });
 const many = (name: string, act: Act): HostileClient => ({ name, excess: 36, act });
 
+/** All kinds of attacks on an HTTP port. */
 export const HOSTILE_CLIENTS: readonly HostileClient[] = [
   kept("pipelined requests", (port) =>
     pour(open(port).resume(), "", "GET / HTTP/1.1\r\nhost:a\r\n\r\n"),

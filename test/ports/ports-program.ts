@@ -18,25 +18,30 @@ import { createSharedMetrics } from "../../lib/server/metrics.ts";
 import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import type { Port } from "./hostile-clients.ts";
 
+/** The worst CPU time and memory that the server has used since its last report. */
 export interface ResourceUsage {
-  /** CPU time of the longest turn of the event loop. So long the program's own work waits. */
+  /** CPU time of the longest iteration of the event loop, during which all other work waits. */
   readonly longestIterationMs: number;
-  /** The most resident memory, beyond that at the start. */
+  /** The largest growth of the resident memory since the program's start. */
   readonly growthMb: number;
 }
 
-/** A request of the client that a port is meant for. */
+/** A legitimate request for a port, which shows whether the port still works. */
 export interface SampleRequest {
   readonly path: string;
-  /** A number is appended to it, so that the server can't answer from its cache of tokens. */
+  /**
+   * The start of a bearer token. A random number follows it, so that the server can't answer from
+   * its cache of tokens.
+   */
   readonly tokenPrefix?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** For a POST. */
+  /** The body of a POST. Without it, the request is a GET. */
   readonly body?: string;
-  /** A part of the right response. */
+  /** A text that the correct response contains. */
   readonly expected: string;
 }
 
+/** The port that this program serves, with a legitimate request for it. */
 export interface ServedPort extends Port {
   readonly work: SampleRequest;
 }
@@ -85,7 +90,7 @@ const PORTS = {
   },
   async webhooks(): Promise<ServedPort> {
     const certificate = await makeCertificate({ names: [host], wallMs: Date.now(), days: 1 });
-    // As a real webhook, it keeps the body while it waits for the API server.
+    // Like a real webhook, this route keeps the body in memory while it waits for the API server.
     const route = (body: unknown): Promise<object> => sleep(clock, 500).then(() => ({ body }));
     const [namespace, limits] = ["metallb-system", WEBHOOK_LIMITS];
     const real = webhookRoutes({ client: new FakeKubeClient(), namespace });
@@ -108,6 +113,7 @@ const PORTS = {
   },
 };
 
+/** The name of one of Herald's kinds of ports: health, metrics, webhooks, or ui. */
 export type PortName = keyof typeof PORTS;
 
 function cpuMs(): number {

@@ -13,12 +13,15 @@ import type { ResourceUsage, PortName, ServedPort, SampleRequest } from "./ports
 
 /** An attack lasts this long, and then until another client has got an answer. */
 const ATTACK_MS = 2_000;
-/** Far above the usual costs. Without the limits, an attack takes several times as much. */
+/**
+ * This limit and the next are far above the usual costs. If the server didn't limit its clients, an
+ * attack would take several times as much.
+ */
 const MAX_ITERATION_MS = 500;
 const MAX_GROWTH_MB = 80;
-/** Only ends a test that hangs. */
+/** The timeout only ends a test that hangs. */
 const TIMEOUT_MS = 900_000;
-/** During an attack, a port may refuse its work, but must still answer. */
+/** A request for an unknown path. A port under attack may refuse real work, but must answer it. */
 const ANY_REQUEST: SampleRequest = { path: "/unknown", expected: "not found" };
 
 /** Repeats a request until it gets the expected response. */
@@ -30,7 +33,7 @@ async function expectAnswer(
   const { path, tokenPrefix, body, expected } = work;
   const token = tokenPrefix && { authorization: `Bearer ${tokenPrefix}${Math.random()}` };
   const headers = { ...work.headers, ...token };
-  // Not the attacker's address.
+  // The legitimate client has another IP address than the attacker.
   const client = { localAddress: "127.0.0.2", agent: false, rejectUnauthorized: false };
   const method = body === undefined ? "GET" : "POST";
   const options = { ...client, host, port, method, path, headers };

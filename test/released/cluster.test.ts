@@ -1,4 +1,4 @@
-/** Today's programs, on the objects of a cluster that ran 0.1.0. */
+/** Runs the current programs on objects that were recorded in a cluster with version 0.1.0. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { herald } from "../../cli/command-fake.ts";

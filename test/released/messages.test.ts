@@ -15,7 +15,10 @@ function datagramsOf(recordings: Recordings, name: string): Buffer[] {
   return (recordings[name] ?? []).map((text) => Buffer.from(text, "base64"));
 }
 
-/** All but the number of the message, which is random, and the order of its fields. */
+/**
+ * Returns what must be equal in two datagrams. That leaves out the message's number, which is
+ * random, and the order of its fields.
+ */
 function contentOf(datagram: Uint8Array): object {
   const bytes = Buffer.from(datagram);
   const message: unknown = JSON.parse(bytes.toString("utf8", 10));

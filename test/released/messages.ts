@@ -27,7 +27,10 @@ function from(body: Body): Message {
   return { sender: "a", records: [], body };
 }
 
-/** By the name of the recording. The type requires a sample for each new kind of message. */
+/**
+ * The messages that 0.1.0/datagrams.yaml has recorded, by their name in that file. The type
+ * requires an entry for each new kind of message.
+ */
 export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Message> = {
   directPing: from({ kind: "ping", sequence: 1 }),
   ping: from({ kind: "ping", sequence: 1, origin: "c" }),

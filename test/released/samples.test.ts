@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 
-// Otherwise, a search and replace would rename a field in the code and in its sample.
+// Without this test, a search and replace could rename a field in both the code and its sample.
 test("the samples of a release never change", () => {
   const files = globSync(`${import.meta.dirname}/0.1.0/*.yaml`).sort();
   const content = Buffer.concat(files.map((file) => readFileSync(file)));

@@ -97,7 +97,7 @@ test("reads a ServiceBGPStatus and a BGPSessionState of 0.1.0", () => {
 });
 
 test("reads a SpeakerStatus of 0.1.0", () => {
-  // Its readers only cast it, so the type is what must still agree with the sample.
+  // Readers cast this status without parsing it, so its type must still agree with the sample.
   const expected: SpeakerStatus = {
     process: { id: "abc", port: 7472, scheme: "HTTPS" },
     settings: {

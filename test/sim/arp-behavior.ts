@@ -3,6 +3,7 @@
 import { hostOfMac, macOf } from "./events.ts";
 import type { HostId } from "./links.ts";
 
+/** The switch's and the hosts' deviations from plain ARP. By default, there are none. */
 export class ArpBehavior {
   /** The switch answers broadcast requests from its table, and doesn't pass them on (EVPN). */
   suppressesArp = false;
@@ -14,25 +15,31 @@ export class ArpBehavior {
   readonly kernelsAnswer = new Set<HostId>();
   /** Hosts whose frames arrive with another MAC address, as behind a Wi-Fi bridge or a bond. */
   readonly rewrittenMacs = new Map<HostId, string>();
-  /** Addresses for which another program than Herald answers, by host. */
+  /** The addresses that each host answers for without Herald, as MetalLB or a printer does. */
   readonly foreignIps = new Map<HostId, Set<string>>();
   /** Hosts that answer ARP for their addresses, but neither ping nor TCP. */
   readonly dropsPing = new Set<HostId>();
-  /** What the switch has learned. Entries never expire. */
+  /** The MAC address that the switch has learned for each IP address. Entries never expire. */
   readonly #table = new Map<string, string>();
 
-  /** The MAC address that others see when this host names `mac`. Undefined if it's filtered. */
+  /**
+   * The MAC address that receivers see in an ARP frame in which the host `from` has written `mac`.
+   * Undefined if the switch drops the frame as spoofed.
+   */
   visibleMac(from: HostId, mac: string): string | undefined {
     if (mac === macOf(from)) return this.rewrittenMacs.get(from) ?? mac;
     return this.filtersSpoofing ? undefined : mac;
   }
 
-  /** The switch has seen a gratuitous ARP. */
+  /** Records a gratuitous ARP in the switch's table. */
   learn(address: string, mac: string): void {
     this.#table.set(address, mac);
   }
 
-  /** The switch's own answer to a request. */
+  /**
+   * The MAC address with which the switch itself answers an ARP request. Undefined if it passes the
+   * request on.
+   */
   replyOfSwitch(address: string): string | undefined {
     return this.suppressesArp ? this.#table.get(address) : undefined;
   }

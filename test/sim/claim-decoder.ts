@@ -1,24 +1,22 @@
-/**
- * Reads what a node says about its own claims. Uses the production decoder. Most datagrams are
- * probes, which are skipped.
- */
+/** Lets a checker read the claims in a speaker's datagrams, which say what VIPs it leads. */
 
 import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import type { Claim } from "../../speaker/election/messages/message.ts";
 
 /**
- * An entry of a sender's own list. Changes are repeated, so an old version can come after a new
- * one.
+ * One claim of a datagram's sender, with the version of the list that contained it. Speakers repeat
+ * their updates, so an old version can come after a new one.
  */
 export interface OwnClaim {
   readonly entry: Claim;
   readonly version: number;
 }
 
-/** Where the content of a datagram begins that isn't encrypted. */
+/** The offset of the message in a datagram that isn't encrypted. */
 const CONTENT_AT = 10;
 const UPDATE = Buffer.from('"update"');
 
+/** Decodes claims with the speakers' own decoder. Most datagrams are probes, which it skips. */
 export class ClaimDecoder {
   readonly #envelopes: Envelopes;
   readonly #isEncrypted: boolean;
@@ -29,7 +27,7 @@ export class ClaimDecoder {
     this.#isEncrypted = keys.length > 0;
   }
 
-  /** @param name the sender's node */
+  /** Returns the claims that the sender, the node `name`, makes for itself in this datagram. */
   claimsIn(name: string, datagram: Uint8Array): readonly OwnClaim[] {
     // A message to all members is the same datagram many times in a row.
     if (datagram === this.#last) return [];

@@ -1,4 +1,4 @@
-/** The complete state of a run for checkers. No node knows all of it. */
+/** The interface between a simulated cluster and the checkers that watch it. */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Instant } from "../../speaker/state-machine/machine.ts";
@@ -8,19 +8,19 @@ import type { HostId } from "./links.ts";
 import type { Network } from "./network.ts";
 import type { SimNode } from "./node.ts";
 
-/** Kinds of failures. */
+/** The kinds of faults that a run can inject. Checkers use them to decide what they may expect. */
 export type FaultKind =
   | "pause"
   | "machinePause"
   | "kill"
-  /** Its speaker hands over its addresses and stops, as when the node shuts down. */
+  /** A speaker hands over its VIPs and stops, as when its node shuts down. */
   | "stop"
-  /** Its speaker is replaced by another. */
+  /** A speaker is replaced by a new one, as in a rolling update. */
   | "update"
   /** No packet gets through between any two hosts. */
   | "blackout"
   | "powerOff"
-  /** Without its process or its power for so long that the others become stable. */
+  /** A node lacks its speaker or its power for so long that the others settle without it. */
   | "absent"
   | "partition"
   | "oneWay"
@@ -42,6 +42,7 @@ export type FaultKind =
   | "order"
   | "rows";
 
+/** What checkers can see of a simulated cluster. It's more than any single node knows. */
 export interface ClusterState {
   readonly now: Instant;
   readonly nodes: readonly SimNode[];
@@ -52,51 +53,55 @@ export interface ClusterState {
   readonly failback: "sticky" | "rank";
   /** When a failure last began or ended. */
   readonly changedAt: Instant;
-  /** Nodes that own the address, including paused and silent ones. */
+  /** The nodes that believe that they lead the VIP, including paused and unreachable ones. */
   leaders(address: string): ReadonlySet<NodeId>;
-  /** The nodes that clients get for the address, from any speaker. */
+  /** The nodes whose MAC addresses the speakers would give to a client that asks for the VIP. */
   answers(address: string): ReadonlySet<NodeId>;
-  /** Addresses with more than one leader. */
+  /** The VIPs that have more than one leader. */
   splitBrainVips(): Iterable<string>;
-  /** All current rows of the API server. */
+  /** The current address table in the API server: one row for each VIP, with its candidates. */
   rows(): readonly AddressRow[];
   row(address: string): AddressRow | undefined;
-  /** Both directions between two nodes work. */
+  /** Whether messages between the speakers of two nodes get through in both directions. */
   areConnected(left: NodeId, right: NodeId): boolean;
-  /** The node receives nothing at all, not even frames of the gateway. */
+  /** Whether the node is isolated: it receives no frames at all, not even from the gateway. */
   receivesNothing(node: NodeId): boolean;
-  /** No packet gets through between the node and any other node, in either direction. */
+  /**
+   * Whether no packet gets through between the node and any other node, in either direction. The
+   * node may still reach the gateway and the client.
+   */
   isPartitionedAlone(node: NodeId): boolean;
   /** Share of packets that are lost at random. */
   readonly loss: number;
-  /** Maximum delay of a packet. */
+  /** The longest time that a packet can take with the present quality of the links. */
   readonly transitMs: number;
-  /** The node's process has the current rows. */
+  /** Whether the node's speaker has the current address table, and knows that its watch works. */
   hasCurrentView(node: NodeId): boolean;
-  /** Start of the time without failures, except for these kinds. Undefined while there is one. */
+  /** When the last fault ended, ignoring the kinds in `except`. Undefined while one is active. */
   faultFreeSince(except?: readonly FaultKind[]): Instant | undefined;
   /**
-   * Reports that the invariant is broken.
+   * Ends the run because an invariant is violated.
    *
    * @throws Violation always
    */
   fail(invariant: string, text: string): never;
 }
 
-/** A invariant that must be true in every run. */
+/** Watches a simulated run, and calls `ClusterState.fail` if its invariant is violated. */
 export interface Checker {
+  /** What must be true in every run, as a sentence. It names the checker in a failure. */
   readonly invariant: string;
-  /** After each event. */
+  /** Is called after each event of the run. */
   event?(event: SimEvent, cluster: ClusterState): void;
-  /** About every TICK_MS, and whenever a failure begins or ends. */
+  /** Is called every 50 ms of virtual time, and whenever a fault begins or ends. */
   tick?(cluster: ClusterState): void;
-  /** Each datagram that a node sends. */
+  /** Is called for each datagram that a speaker sends. */
   sent?(node: SimNode, bytes: Uint8Array, cluster: ClusterState): void;
-  /** The run has ended. */
+  /** Is called once, at the end of the run. */
   end?(cluster: ClusterState): void;
 }
 
-/** A invariant was broken. */
+/** The error that ends a simulated run when a checker finds that its invariant is violated. */
 export class Violation extends Error {
   readonly invariant: string;
   readonly at: Instant;

@@ -1,9 +1,13 @@
-/** The machines to test, by name. */
+/** The implementations of the election that the simulation can run. */
 
 import { Election } from "../../speaker/election/election.ts";
 import type { ElectorFactory } from "./cluster.ts";
 import { NaiveElection } from "./naive-election.ts";
 
+/**
+ * The implementations by the name that `--elector` takes. `election` is the real one. The other two
+ * are wrong on purpose, to test the checkers.
+ */
 export const electors: Readonly<Record<string, ElectorFactory>> = {
   election: (options, random, wallMs) => new Election(options, random, wallMs),
   naive: (options, random) => new NaiveElection(options, random),

@@ -1,12 +1,13 @@
-/**
- * Values in the order of their time. Values with the same time keep their order, so that a run can
- * be repeated exactly.
- */
+/** The priority queue behind the simulation's virtual time. */
 
 import type { Instant } from "../../speaker/state-machine/machine.ts";
 
+/**
+ * A min-heap of values by their time. Values with the same time come out in the order in which they
+ * went in, so that a run can be repeated exactly.
+ */
 export class EventHeap<Value> {
-  // A heap in three parallel arrays. It needs no object per entry, because a run adds millions.
+  // A run adds millions of entries, so the heap uses three parallel arrays instead of objects.
   readonly #at: Instant[] = [];
   readonly #order: number[] = [];
   readonly #values: Value[] = [];
@@ -16,6 +17,7 @@ export class EventHeap<Value> {
     return this.#at.length;
   }
 
+  /** The time of the earliest value. Undefined if the heap is empty. */
   next(): Instant | undefined {
     return this.#at[0];
   }
@@ -28,7 +30,7 @@ export class EventHeap<Value> {
     this.#values.push(value);
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      // The new entry has the highest number, so entries with the same time never change places.
+      // The new entry was added last, so it stays behind the entries that have the same time.
       if ((this.#at[parent] as number) <= at) break;
       this.#copy(parent, index);
       index = parent;
@@ -36,7 +38,7 @@ export class EventHeap<Value> {
     this.#put(index, at, order, value);
   }
 
-  /** The first value if its time is not after `now`. */
+  /** Removes and returns the earliest value, unless its time is after `now`. */
   popDue(now: Instant): Value | undefined {
     const first = this.#at[0];
     if (first === undefined || first > now) return undefined;

@@ -1,8 +1,9 @@
-/** Which kinds of failures are active, and when they last ended. */
+/** Bookkeeping of the faults in a simulated run. */
 
 import type { Instant } from "../../speaker/state-machine/machine.ts";
 import type { FaultKind } from "./cluster-state.ts";
 
+/** Records which kinds of faults are active, and when a fault of each kind last ended. */
 export class FaultTracker {
   /** Number of failures that have begun, by kind. */
   readonly begun = new Map<FaultKind, number>();
@@ -19,7 +20,7 @@ export class FaultTracker {
     this.#endedAt.set(kind, now);
   }
 
-  /** Start of the time without failures, except for these kinds. Undefined while there is one. */
+  /** When the last fault ended, ignoring the kinds in `except`. Undefined while one is active. */
   faultFreeSince(except: readonly FaultKind[]): Instant | undefined {
     for (const [kind, count] of this.#active) {
       if (count > 0 && !except.includes(kind)) return undefined;

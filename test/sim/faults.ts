@@ -1,6 +1,7 @@
 /**
- * All failures, as functions. Each failure begins now, and ends after a time, or when the returned
- * function is called. The cluster counts them by kind, and checkers ask which ones are active.
+ * Functions that inject faults into a simulated cluster. Each fault begins now, and ends after a
+ * given time, or when the returned function is called. Each function also registers its fault with
+ * the cluster, so that the checkers can allow for its effects.
  */
 
 import { PROFILES } from "../../speaker/election/timing.ts";
@@ -10,16 +11,16 @@ import { type NodeId, nodeName } from "./events.ts";
 import { GOOD_LINKS, type HostId, type LinkQuality } from "./links.ts";
 import type { SimNode } from "./node.ts";
 
-/** Ends a failure. Calling it again has no effect. */
+/** A function that ends the fault whose injection returned it. */
 export type EndFault = () => void;
 
 /**
- * Time from the start of a process until it can take part: it lists, joins, and waits for its data
- * to be complete.
+ * The time that a new speaker gets to list its data, join the others, and become able to lead VIPs.
+ * A restart counts as a fault until this time has passed.
  */
 export const START_MS = 3500;
 
-/** The process is paused (SIGSTOP, a busy CPU), but the kernel continues. */
+/** Pauses the node's speaker, as SIGSTOP or a busy CPU does. The kernel keeps running. */
 export function pauseProcess(cluster: Cluster, node: NodeId, ms: number): void {
   if (cluster.node(node).state !== "running") return;
   const end = cluster.fault("pause", `${nodeName(node)} ${ms.toFixed(0)} ms`);
@@ -34,7 +35,11 @@ export function pauseProcess(cluster: Cluster, node: NodeId, ms: number): void {
   });
 }
 
-/** The whole machine is paused (a migration, a snapshot). Its clocks can stand still meanwhile. */
+/**
+ * Pauses the node's speaker and its kernel, as the migration or snapshot of a virtual machine does.
+ *
+ * @param clockStands the node's clocks stop too, so that the speaker can't notice the pause
+ */
 export function pauseMachine(
   cluster: Cluster,
   node: NodeId,
@@ -54,8 +59,11 @@ export function pauseMachine(
 }
 
 /**
- * The process is killed, and starts again after a time. The failure ends when the new process can
- * take part.
+ * Ends the node's speaker, and starts a new one after `downMs`. The fault ends when the new speaker
+ * has had time to join.
+ *
+ * @param way `kill` is a crash. With `stop`, the speaker hands over its VIPs first. With `update`,
+ *   it announces that it will return. `powerOff` also stops the kernel.
  */
 export function restart(
   cluster: Cluster,
@@ -84,8 +92,8 @@ function bootWhenGone(cluster: Cluster, node: NodeId, at: number, booted: () => 
 }
 
 /**
- * The node loses power permanently. This doesn't count as an active failure, because the other
- * nodes must work without it.
+ * Turns the node off until `comeBack`, or forever. This doesn't count as an active fault, because
+ * the other nodes must work without it.
  */
 export function powerOffForGood(cluster: Cluster, node: NodeId): void {
   const end = cluster.fault("powerOff", `${nodeName(node)} for good`);
@@ -93,28 +101,33 @@ export function powerOffForGood(cluster: Cluster, node: NodeId): void {
   end();
 }
 
-/** The process is killed, and doesn't start again. */
+/** Kills the node's speaker, and starts no new one. The kernel keeps forwarding traffic. */
 export function killForGood(cluster: Cluster, node: NodeId): void {
   const end = cluster.fault("kill", `${nodeName(node)} for good`);
   cluster.node(node).kill(cluster.now);
   cluster.at(cluster.now + PROFILES.default.suspicionTimeoutMs - 2000, end);
 }
 
-/** Kubernetes is stopped on the node, as by `k3s-killall.sh`. Only its kernel still answers. */
+/**
+ * Stops Kubernetes on the node, as `k3s-killall.sh` does. The node's kernel still answers probes,
+ * but no longer forwards the traffic of Services.
+ */
 export function killAll(cluster: Cluster, node: NodeId): void {
   killForGood(cluster, node);
   cluster.node(node).hasDataPlane = false;
 }
 
+/** The ways in which an overloaded speaker is slow. */
 export interface Slowness {
-  /** In each second. */
+  /** How long the speaker is paused in each second. */
   readonly stallMs: number;
+  /** Time from the arrival of a packet until the speaker can read it. */
   readonly readDelayMs?: number;
-  /** How many times longer each step takes. */
+  /** The factor by which each step of the speaker takes longer. */
   readonly slowdown?: number;
 }
 
-/** The speakers stall, read what they receive late, and get less CPU time. */
+/** Makes the nodes' speakers stall, read their packets late, and get less CPU time. */
 export function overload(
   cluster: Cluster,
   nodes: readonly NodeId[],
@@ -140,7 +153,7 @@ export function overload(
   };
 }
 
-/** The client repeats the node's last datagrams to all speakers, five times per second. */
+/** A replay attack: the client resends the node's last datagrams to all speakers every 200 ms. */
 export function replay(cluster: Cluster, node: NodeId): EndFault {
   const end = cluster.fault("replay", nodeName(node));
   const recorded = [...cluster.node(node).lastSent];
@@ -161,7 +174,7 @@ export function replay(cluster: Cluster, node: NodeId): EndFault {
   };
 }
 
-/** A node gets its process or its power back. The failure ends when the process can take part. */
+/** Starts a node that has lost its speaker or its power. The fault ends after `START_MS`. */
 export function comeBack(cluster: Cluster, node: NodeId): void {
   if (cluster.node(node).hasProcess) return;
   const end = cluster.fault("kill", `${nodeName(node)} is back`);
@@ -169,7 +182,7 @@ export function comeBack(cluster: Cluster, node: NodeId): void {
   cluster.at(cluster.now + START_MS, end);
 }
 
-/** No packet gets from one set of hosts to the other, in this direction. */
+/** Drops all packets from the hosts `from` to the hosts `to`. The other direction still works. */
 export function block(
   cluster: Cluster,
   from: readonly HostId[],
@@ -179,7 +192,7 @@ export function block(
   return blockPairs(cluster, directed(from, to), { kind, text: `${list(from)} -> ${list(to)}` });
 }
 
-/** Two sides that can't reach each other. Other hosts can reach both. */
+/** Drops all packets between two sets of hosts, in both directions. Other hosts reach both. */
 export function partition(
   cluster: Cluster,
   left: readonly HostId[],
@@ -216,23 +229,23 @@ function blockPairs(
   };
 }
 
-/** The switch forwards nothing. */
+/** Drops all packets between all hosts for `ms`, as a rebooting switch does. */
 export function blackout(cluster: Cluster, ms: number): void {
   const hosts = [cluster.client, cluster.gateway, ...cluster.nodes.map(({ id }) => id)];
   cluster.at(cluster.now + ms, block(cluster, hosts, hosts, "blackout"));
 }
 
-/**
- * The effect of a flapping link. With `carrier`, the kernel notices it and informs the process.
- * With `uplink`, the gateway and the client stay reachable.
- */
+/** The details of a link failure. */
 export interface UnplugOptions {
+  /** If true, the interface loses its carrier, so that the speaker learns of the failure. */
   readonly carrier?: boolean;
+  /** If true, only the switch's uplink fails: the gateway and the client stay reachable. */
   readonly uplink?: boolean;
+  /** The kind of fault that the checkers are told. The default is `flap`. */
   readonly kind?: FaultKind;
 }
 
-/** The node's cable is disconnected, or that of its switch. */
+/** Disconnects the node's cable, or the uplink of its switch. */
 export function unplug(
   cluster: Cluster,
   node: NodeId,
@@ -252,12 +265,12 @@ export function unplug(
   };
 }
 
-/** The node can send, but receives nothing. */
+/** Isolates the node: it receives no packets, but can still send. */
 export function dropInbound(cluster: Cluster, node: NodeId): EndFault {
   return block(cluster, otherHosts(cluster, node), [node], "inbound");
 }
 
-/** The links lose and delay packets. */
+/** Makes all links lose, repeat, or delay packets. */
 export function degradeLinks(cluster: Cluster, quality: Partial<LinkQuality>): EndFault {
   cluster.perform({ kind: "quality", quality: { ...GOOD_LINKS, ...quality } });
   const end = cluster.fault("loss", JSON.stringify(quality));
@@ -267,7 +280,7 @@ export function degradeLinks(cluster: Cluster, quality: Partial<LinkQuality>): E
   };
 }
 
-/** The node's watch ends or hangs for a time. */
+/** Closes the nodes' watches of the API server (`away`), or makes them hang, for `ms`. */
 export function loseApi(
   cluster: Cluster,
   nodes: readonly NodeId[],
@@ -288,7 +301,7 @@ export function loseApi(
   });
 }
 
-/** Events of the API are late at the node for a time. */
+/** Delays the node's watch events by `lagMs`, for the next `ms`. */
 export function delayApi(
   cluster: Cluster,
   node: NodeId,
@@ -300,19 +313,19 @@ export function delayApi(
   cluster.at(cluster.now + ms + lagMs, end);
 }
 
-/** Sets the node's wall clock. */
+/** Sets the node's wall clock ahead, or back if `byMs` is negative. */
 export function stepClock(cluster: Cluster, node: NodeId, byMs: number): void {
   const end = cluster.fault("clockStep", `${nodeName(node)} by ${byMs.toFixed(0)} ms`);
   cluster.node(node).clock.wallOffsetMs += byMs;
   end();
 }
 
-/** The nodes, the gateway, and the client. */
+/** Returns all hosts of the network: the nodes, the gateway, and the client. */
 export function allHosts(cluster: Cluster): HostId[] {
   return Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host);
 }
 
-/** All hosts except one. */
+/** Returns all hosts except this node: the other nodes, the gateway, and the client. */
 export function otherHosts(cluster: Cluster, node: NodeId): readonly HostId[] {
   return allHosts(cluster).filter((host) => host !== node);
 }

@@ -13,7 +13,7 @@ import { type NodeId, nodeIdOf } from "./events.ts";
 import * as faults from "./faults.ts";
 import { groupRows, pick } from "./random-values.ts";
 
-/** Ethernet, IPv4 and UDP. */
+/** The size of a datagram's Ethernet, IPv4, and UDP headers. */
 const HEADER_BYTES = 42;
 /** Time from the end of a failure to the next one. */
 const REST_MS = 3000;
@@ -28,14 +28,14 @@ interface Setting {
   readonly seed?: number;
 }
 
-/** Per node and second. */
+/** What the election costs one node in one second. */
 interface Traffic {
   readonly packets: number;
   readonly kbit: number;
   readonly processorMs: number;
 }
 
-/** A cluster that has started. */
+/** Creates a cluster with VIPs and without checkers, and runs it until it has settled. */
 function cluster({ nodes, profile = "default", groups = 2 * nodes, seed = 1 }: Setting): Cluster {
   const elector = electors["election"];
   assert.ok(elector !== undefined);
@@ -75,7 +75,10 @@ function traffic(sim: Cluster, seconds: number): Traffic {
   };
 }
 
-/** Times from a loss of power until all other nodes know that the node is dead. */
+/**
+ * Turns a random node off `count` times. Returns how long it took each time until all other nodes
+ * knew that the node was down.
+ */
 function deaths(sim: Cluster, count: number): number[] {
   const times: number[] = [];
   for (let index = 0; index < count; index++) {
@@ -97,7 +100,7 @@ function deaths(sim: Cluster, count: number): number[] {
   return times;
 }
 
-/** The share of pauses of a whole machine that moved an address. */
+/** Pauses a leader's machine `count` times for `ms`. Returns the share that moved a VIP. */
 function pauses(profile: Profile["name"], ms: number, count: number): number {
   const sim = cluster({ nodes: 5, profile });
   let moved = 0;
@@ -115,7 +118,7 @@ function pauses(profile: Profile["name"], ms: number, count: number): number {
   return moved / count;
 }
 
-/** Moves in ten minutes with five nodes and bad links, without a failed node. */
+/** Counts the moves of VIPs in ten minutes in which five healthy nodes lose packets. */
 function losses(profile: Profile["name"], loss: number): number {
   const sim = cluster({ nodes: 5, profile });
   const before = sim.counters.moves;
@@ -140,7 +143,10 @@ function head(...cells: readonly string[]): void {
   row(...cells.map(() => "---"));
 }
 
-/** Prints all tables, or one of them. `nodes` contains the sizes for the table by size. */
+/**
+ * Runs the measurements, and prints their results as Markdown tables. `only` selects one table, and
+ * `nodes` lists the cluster sizes for the table "size".
+ */
 export function printFigures({
   nodes: sizes,
   only,

@@ -19,10 +19,10 @@ import type { Frame, NetworkInput } from "./network.ts";
 
 const TCP = 6;
 const ECHO_REPLY = { IPv4: 0, IPv6: 129 } as const;
-/** The destination of replies. A speaker doesn't read it. */
+/** The IP address of the host that asks, in all frames. Speakers ignore it in replies. */
 const REQUESTER = { IPv4: parseIpAddress("10.0.0.0"), IPv6: parseIpAddress("fe80::1") } as const;
 
-/** What an ARP or NDP frame of this host asks or says. */
+/** Decodes an ARP or NDP frame that a speaker has sent, as an input of the simulated network. */
 export function readFrame(
   from: HostId,
   bytes: Uint8Array,
@@ -44,7 +44,7 @@ export function readFrame(
   return { kind: "probe", from, address, mac, bytes };
 }
 
-/** A client's request for the address. */
+/** Encodes the ARP request or neighbor solicitation with which a host asks for the address. */
 export function requestOf(from: HostId, address: string): Uint8Array {
   const target = parseIpAddress(address);
   const subnets = [{ own: REQUESTER[target.family], mask: 0n }];
@@ -52,7 +52,7 @@ export function requestOf(from: HostId, address: string): Uint8Array {
   return encodeNeighborRequest({ target, mac, subnets, to: undefined }) ?? new Uint8Array();
 }
 
-/** The bytes that a socket receives. */
+/** Encodes a frame of the simulated network as the bytes that a speaker's socket receives. */
 export function bytesOf(frame: Frame): Uint8Array {
   if ("bytes" in frame) return frame.bytes;
   const mac = parseMacAddress(frame.mac);
@@ -86,7 +86,11 @@ export function bytesOf(frame: Frame): Uint8Array {
   });
 }
 
-/** The echo request of a host check, with a live host's reply. Undefined for its TCP SYN. */
+/**
+ * Decodes a frame with which a speaker checks whether a host is alive at an address. For an echo
+ * request, the result includes the reply that a live host would send. The check also sends a TCP
+ * SYN, which isn't simulated, and gives undefined.
+ */
 export function readHostCheck(from: HostId, bytes: Uint8Array): NetworkInput | undefined {
   const { target: address, protocol, rest } = decodeIpFrame(bytes);
   if (protocol === TCP) return undefined;

@@ -1,4 +1,4 @@
-/** Changes a machine from outside. */
+/** Lets tests observe or change an election's inputs and outputs without changing its code. */
 
 import type {
   ElectionInput,
@@ -11,7 +11,10 @@ type Wrap = (
   input: ElectionInput,
 ) => ElectionOutput[];
 
-/** A machine whose inputs and outputs pass through `wrap`. */
+/**
+ * Returns an elector that passes each input to `wrap`, together with a function that calls the real
+ * elector. `wrap` can drop or change the input and the outputs.
+ */
 export function intercept(elector: Elector, wrap: Wrap): Elector {
   return {
     handle: (input, now) => wrap((inner) => elector.handle(inner, now), input),

@@ -5,33 +5,34 @@ import type { Link } from "../../speaker/linux/network/interfaces.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { macOf, type NodeId } from "./events.ts";
 
-/** The interface to the network of the speakers, which all nodes have. */
+/** The index of the interface that every node has, and that carries the speakers' messages. */
 export const FIRST_INTERFACE = 2;
 /**
- * An interface to another network, which contains the addresses with this prefix, and their
- * clients. Nodes have none at first.
+ * A second network, which some scenarios add: the index of a node's interface to it, and the prefix
+ * of its addresses. A node has that interface only after `setCarrier` has added it.
  */
 export const SECOND = { interface: 3, prefix: "198.51.100." } as const;
 const FIRST_BOND_PORT = 10;
 const IPVS_LINK = { ...linkOf("kube-ipvs0", 9, "02:00:00:02:00:00"), noArp: true };
 
-/** The interface to the network with this address, and with its clients. */
+/** Returns the index of the interface through which a node reaches this address and its clients. */
 export function interfaceTo(address: string): number {
   return address.startsWith(SECOND.prefix) ? SECOND.interface : FIRST_INTERFACE;
 }
 
+/** The interfaces of one simulated node. Scenarios change their carriers, addresses, and names. */
 export class Interfaces {
-  /** They have an IPv6 link-local address. */
+  /** Whether the interfaces have IPv6 link-local addresses. */
   carriesIpv6 = true;
-  /** The first one has an address in the subnet of the IPv6 VIPs. */
+  /** Whether the first interface has an address in the subnet of the IPv6 VIPs. */
   hasGlobalIpv6 = false;
-  /** The one to the second network has an address there. */
+  /** Whether the interface to the second network has an address in that network. */
   hasSecondAddress = true;
-  /** Their names are this text and their index. */
+  /** The start of each interface's name. Its index follows, as in "eth2". */
   prefix = "eth";
   readonly #node: NodeId;
   readonly #address: string;
-  /** By interface: whether it has a carrier. */
+  /** Whether each interface has a carrier, by its index. */
   readonly #carriers = new Map<number, boolean>([[FIRST_INTERFACE, true]]);
   readonly #bondPorts: Link[] = [];
   readonly #moreAddresses: OwnAddress[] = [];
@@ -45,16 +46,18 @@ export class Interfaces {
     return this.#carriers.get(index) === true;
   }
 
-  /** Adds the interface if it's new. */
+  /** Sets whether an interface has a carrier. It adds the interface if the node lacks it. */
   setCarrier(index: number, hasCarrier: boolean): void {
     this.#carriers.set(index, hasCarrier);
   }
 
+  /** Makes the first interface a bond with one more port, which has this MAC address. */
   addBondPort(mac: string): void {
     const index = FIRST_BOND_PORT + this.#bondPorts.length;
     this.#bondPorts.push({ ...linkOf(`port${index}`, index, mac), master: FIRST_INTERFACE });
   }
 
+  /** Adds /32 addresses to the first interface. */
   addAddresses(addresses: readonly string[]): void {
     this.#moreAddresses.push(...addresses.map((address) => ({ address, prefixLength: 32 })));
   }

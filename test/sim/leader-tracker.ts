@@ -4,6 +4,7 @@ import type { NodeId, SimEvent } from "./events.ts";
 
 const NOBODY: ReadonlySet<NodeId> = new Set();
 
+/** Keeps the current leaders of each VIP, and counts how often VIPs have moved. */
 export class LeaderTracker {
   /** Number of times that a VIP moved to another node. */
   moves = 0;

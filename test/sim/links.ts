@@ -1,7 +1,4 @@
-/**
- * The connections between hosts in the simulated network, and their quality. Several failures can
- * cut a direction at the same time. It works again when all of them have ended.
- */
+/** The paths between the hosts of the simulated network, and their quality. */
 
 import type { Random } from "../../speaker/state-machine/machine.ts";
 
@@ -20,6 +17,7 @@ export interface LinkQuality {
   readonly lateMs: number;
 }
 
+/** The quality of a healthy LAN: 0.1 to 0.3 ms of latency, and no loss. */
 export const GOOD_LINKS: LinkQuality = {
   latencyMs: 0.1,
   jitterMs: 0.2,
@@ -29,16 +27,21 @@ export const GOOD_LINKS: LinkQuality = {
   lateMs: 0,
 };
 
+/** How many packets were sent in a run, and what happened to them. */
 export interface LinkCounters {
   sent: number;
-  /** Lost at random. */
+  /** Number of packets that were lost at random. */
   lost: number;
-  /** Lost because the direction was cut. */
+  /** Number of packets that were lost because their direction was blocked. */
   blocked: number;
   duplicated: number;
   late: number;
 }
 
+/**
+ * Decides whether a packet between two hosts arrives, and when. Several faults can block the same
+ * direction at once, and it works again when all of them have unblocked it.
+ */
 export class Links {
   readonly counters: LinkCounters = { sent: 0, lost: 0, blocked: 0, duplicated: 0, late: 0 };
   quality: LinkQuality = GOOD_LINKS;
@@ -60,7 +63,7 @@ export class Links {
   unblock(from: HostId, to: HostId): void {
     const index = from * this.#hosts + to;
     const blocks = this.#blocks[index] ?? 0;
-    if (blocks === 0) throw new Error(`the link from ${from} to ${to} is not cut`);
+    if (blocks === 0) throw new Error(`the link from ${from} to ${to} is not blocked`);
     this.#blocks[index] = blocks - 1;
   }
 
@@ -68,7 +71,7 @@ export class Links {
     return this.#blocks[from * this.#hosts + to] !== 0;
   }
 
-  /** Delay of a packet. Undefined if it's lost. */
+  /** Counts a packet, and returns its random delay in milliseconds. Undefined if it's lost. */
   transit(from: HostId, to: HostId): number | undefined {
     const { quality, counters } = this;
     counters.sent += 1;
@@ -83,7 +86,7 @@ export class Links {
     return this.#time();
   }
 
-  /** Delay of a second copy of the packet, if there is one. */
+  /** Decides whether a packet arrives twice. Returns the delay of the copy, or undefined. */
   duplicate(): number | undefined {
     const { duplication } = this.quality;
     if (duplication === 0 || this.#random.next() >= duplication) return undefined;

@@ -8,17 +8,18 @@ import type { Instant } from "../../speaker/state-machine/machine.ts";
 /** Wall clock time at the start of a run, Unix ms. */
 export const START_UNIX_MS = 1_790_000_000_000;
 
+/** Converts between the virtual time of the run and the monotonic and wall clocks of one node. */
 export class LocalClock {
   readonly #origin: Instant;
   readonly #rate: number;
-  /** How long it has stood still, in ms of the run. */
+  /** How long the clocks have been stopped in all, in milliseconds of the run. */
   #stoodMs = 0;
   /** How far the wall clock is ahead, in ms. */
   wallOffsetMs: number;
 
   /**
-   * @param options `ratePpm`: how much the clock is too fast; `origin`: monotonic time at the start
-   *   of the run.
+   * Creates clocks that run too fast by `ratePpm` parts per million. `origin` is the monotonic time
+   * at the start of the run.
    */
   constructor({
     origin,
@@ -35,8 +36,8 @@ export class LocalClock {
   }
 
   /**
-   * The clocks stood still for this time until now. A hypervisor does this to a guest that it
-   * pauses.
+   * Records that the clocks were stopped for the last `ms`, as a hypervisor can stop those of a
+   * guest that it pauses.
    */
   standStill(ms: number): void {
     this.#stoodMs += ms;

@@ -1,18 +1,18 @@
 /**
- * `node test/sim/main.ts` and one of:
+ * The command line of the simulation. Run `node test/sim/main.ts` with one of:
  *
- * - `--seed N`, `--seeds N [--from N]`, each with `[--nodes N]`: runs random seeds, and prints a
- *   summary. If a rule is broken, it prints the seed and the last events, and exits with 1. With 20
- *   seeds or more, every kind of event must happen.
+ * - `--seed N`, `--seeds N [--from N]`, each with `[--nodes N]`: runs random clusters, and prints a
+ *   summary. If an invariant is violated, it prints the seed and the last events, and exits with 1.
+ *   With 20 seeds or more, every kind of event must happen.
  * - `--scenarios [--only TEXT] [--seed N] [--seeds N [--from N]]`: runs the scenarios whose name
  *   contains the text. With `--seeds`, it runs the fast ones with this number of seeds.
  * - `--rules [--only TEXT]`: switches each rule of the election off. Its scenario must fail.
- * - `--canaries`: runs machines with an error on purpose. A rule must find each error.
+ * - `--mutants`: runs elections with a deliberate defect. A checker must detect each one.
  * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of
  *   docs/contributing/leadership-simulation.md.
  *
- * `--verbose` prints more, `--machine NAME` tests another machine, and `--threads N` runs this
- * number of seeds at a time.
+ * `--verbose` prints more, `--elector NAME` runs another implementation of the election, and
+ * `--threads N` runs this number of seeds at a time.
  */
 
 import { once } from "node:events";
@@ -55,14 +55,14 @@ const { values } = parseArgs({
 });
 /** Number of events to print for a failed seed. */
 const PRINTED_EVENTS = values.verbose ? 400 : 60;
-/** Cluster sizes in the table by size. */
+/** The default cluster sizes for the table "size" of `--figures`. */
 const FIGURE_SIZES = "3,10,100";
 /** From this number of seeds on, every kind of event must happen. */
 const MANY_SEEDS = 20;
 
 const elector = electors[values.elector];
 if (elector === undefined) {
-  throw new Error(`no machine ${values.elector}; there are ${Object.keys(electors).join(", ")}`);
+  throw new Error(`no elector ${values.elector}; there are ${Object.keys(electors).join(", ")}`);
 }
 const nodes = values.nodes === undefined || values.figures ? undefined : number(values.nodes);
 process.exitCode = (await run()) ? 0 : 1;
@@ -83,7 +83,7 @@ async function runAllSeeds(): Promise<boolean> {
       : [number(values.seed)];
   const summary = new Summary();
   const begin = performance.now();
-  // A large cluster that began last would keep a single thread busy while the others wait.
+  // Large clusters go first. If one ran last, all other threads would wait for it.
   const jobs = seeds
     .toSorted((a, b) => Number(hasLargeCluster(b)) - Number(hasLargeCluster(a)) || a - b)
     .map((seed): SeedJob => ({ seed, nodes, elector: values.elector }));
@@ -156,7 +156,7 @@ function runMutants(): boolean {
     return seed === undefined;
   });
   process.stdout.write(
-    `sim: ${mutants.length - undetected.length} of ${mutants.length} canaries detected\n`,
+    `sim: ${mutants.length - undetected.length} of ${mutants.length} mutants detected\n`,
   );
   return undetected.length === 0;
 }

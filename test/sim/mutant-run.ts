@@ -1,17 +1,19 @@
-/** Runs a canary until a invariant finds its error. */
+/** Runs a mutant, which is the election with a deliberate defect, until a checker detects it. */
 
 import { Violation } from "./cluster-state.ts";
 import type { Mutant } from "./mutants.ts";
 import { runSeed } from "./run.ts";
 import { scenarios } from "./scenarios/all.ts";
 
-/** Number of seeds in which a canary can stay unnoticed. Each seed has only a few nodes. */
+/** The most seeds that a checker gets to detect a mutant. Not every seed triggers a defect. */
 const MOST_SEEDS = 12;
 const NODES = 5;
 
 /**
- * @returns the seed in which its invariant was broken, if any, and the rules that other seeds broke
- *   before
+ * Runs the mutant with one seed after another, until it violates the invariant that it names.
+ *
+ * @returns `seed`: the first seed with that violation, or undefined if the mutant went undetected.
+ *   `others`: the other invariants that it violated with earlier seeds.
  */
 export function runMutant({ elector, invariant, scenario }: Mutant): {
   readonly seed: number | undefined;

@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { runMutant } from "./mutant-run.ts";
 import { mutants } from "./mutants.ts";
 
-describe("canary", () => {
-  test.each(mutants)("$name is detected: $broken", (mutant) => {
+describe("the mutant", () => {
+  test.each(mutants)("$name is detected: $defect", (mutant) => {
     expect(runMutant(mutant).seed).toBeDefined();
   });
 });

@@ -1,6 +1,7 @@
 /**
- * Canaries: the tested machine with one error on purpose, added from outside. The invariant for
- * this error must find it. Otherwise, the simulation doesn't check this invariant.
+ * Mutation testing for the checkers. A mutant is the election with one deliberate defect, which is
+ * added from outside. It must violate the invariant that it names. Otherwise, the checker of that
+ * invariant could pass whatever the election does.
  */
 
 import type { ElectionOutput, Elector } from "../../speaker/election/election-protocol.ts";
@@ -11,13 +12,14 @@ import { intercept } from "./intercept.ts";
 import { receivesNothing } from "./scenarios/deaths.ts";
 import { partitionedWithGateway } from "./scenarios/terms.ts";
 
+/** An election with one deliberate defect, and the invariant whose checker must detect it. */
 export interface Mutant {
   readonly name: string;
-  /** Description of the error. */
+  /** What is wrong with this election. */
   readonly defect: string;
-  /** The invariant that must find it. */
+  /** The invariant that the defect must violate, in the words of its checker. */
   readonly invariant: string;
-  /** Name of the scenario that finds it, instead of random seeds. */
+  /** The name of the scenario that triggers the defect. By default, random seeds are run. */
   readonly scenario?: string;
   readonly elector: ElectorFactory;
 }
@@ -28,13 +30,14 @@ function election(...[options, random, wallMs]: Parameters<ElectorFactory>): Ele
   return factory(options, random, wallMs);
 }
 
-/** Whether an output contains claims. */
+/** Whether an output of the election is a datagram that says which VIPs a node leads. */
 function hasClaims(output: ElectionOutput): boolean {
   if (output.kind !== "datagram") return false;
   const message = new Envelopes([], { next: () => 0 }).open("", output.bytes);
   return message === "part" || (typeof message !== "string" && message.body.kind === "update");
 }
 
+/** All mutants. `npm run sim -- --mutants` and `mutants.test.ts` run them. */
 export const mutants: readonly Mutant[] = [
   {
     name: "naive",

@@ -1,7 +1,4 @@
-/**
- * A simple election, kept as a canary: each node sends its name, and the first candidate with a
- * recent message leads the address. The checkers must find its errors.
- */
+/** An election that is wrong on purpose, to show that the checkers detect its mistakes. */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type {
@@ -13,9 +10,13 @@ import type { NetworkInterface } from "../../speaker/layer2/network-interface.ts
 import { FakeElector } from "../../speaker/packet-thread/election-fake.ts";
 import type { Instant, Random } from "../../speaker/state-machine/machine.ts";
 
-/** A node without a message for this time counts as away. */
+/** A node counts as dead after it has sent no heartbeat for this time. */
 const SILENCE_MS = 800;
 
+/**
+ * An election without claims or probes: each node sends its name as a heartbeat, and the first
+ * candidate with a recent heartbeat leads a VIP.
+ */
 export class NaiveElection extends FakeElector {
   readonly #options: ElectionOptions;
   readonly #lastSeenAt = new Map<string, Instant>();
@@ -28,7 +29,11 @@ export class NaiveElection extends FakeElector {
   readonly #returnersFirst: boolean;
   readonly #returnedAt = new Map<string, Instant>();
 
-  /** @param returnersFirst returning nodes come before the others */
+  /**
+   * Creates the election of one node.
+   *
+   * @param returnersFirst adds another defect: a node that returns after a silence takes all VIPs
+   */
   constructor(options: ElectionOptions, random: Random, returnersFirst = false) {
     super();
     this.#options = options;
@@ -75,7 +80,7 @@ export class NaiveElection extends FakeElector {
       this.#returnersFirst ? (this.#returnedAt.get(node) ?? 0) : 0;
     for (const address of new Set([...this.#rows.keys(), ...this.#led])) {
       const candidates = this.#rows.get(address)?.candidates ?? [];
-      // Each address begins with another candidate.
+      // Each VIP starts its search at another candidate, which spreads the VIPs over the nodes.
       const offset = address.charCodeAt(address.length - 1) % Math.max(1, candidates.length);
       const first = [...candidates.slice(offset), ...candidates.slice(0, offset)]
         .sort((a, b) => returnedAt(b) - returnedAt(a))

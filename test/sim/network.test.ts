@@ -49,7 +49,7 @@ describe("datagrams", () => {
     expect(arrived[0]?.at).toBeGreaterThanOrEqual(GOOD_LINKS.latencyMs);
   });
 
-  test("a cut direction carries nothing, the other one does; two cuts must both end", () => {
+  test("a blocked direction carries nothing, the other does; two blocks must both end", () => {
     perform({ kind: "block", from: 0, to: 1 });
     perform({ kind: "block", from: 0, to: 1 });
     perform({ kind: "datagram", from: 0, to: to(1), bytes: bytes("a") });
@@ -141,7 +141,7 @@ describe("kernels", () => {
     expect(answers()).toBe(0);
   });
 
-  test("a frozen one answers what its card's ring still holds, and no more than that", () => {
+  test("a frozen one gets the packets that fit into its card's ring, and no others", () => {
     perform({ kind: "kernel", host: 1, state: "frozen" });
     for (let index = 0; index < RING_PACKETS + 10; index++) {
       perform({ kind: "datagram", from: 0, to: to(1), bytes: Uint8Array.of(index & 255) });

@@ -1,4 +1,4 @@
-/** Phases with failures. Each begins now, and returns the time until its failures have ended. */
+/** The building blocks of a random run. `schedule.ts` shuffles them, and runs one after another. */
 
 import type { Random } from "../../speaker/state-machine/machine.ts";
 import type { FaultKind } from "./cluster-state.ts";
@@ -8,13 +8,17 @@ import * as faults from "./faults.ts";
 import { FIRST_INTERFACE } from "./interfaces.ts";
 import { randomInt, groupRows, pick, shuffled, randomNodes } from "./random-values.ts";
 
+/** A part of a random run, in which faults of one kind are injected at random times and places. */
 export interface Phase {
   readonly name: FaultKind;
-  /** @returns its duration in ms */
+  /** Starts the phase now. Returns the milliseconds until its faults have ended. */
   begin(cluster: Cluster, random: Random): number;
 }
 
-/** Phases that are useful only without other failures. */
+/**
+ * The phases that need a time without faults before and after them, because their checkers are off
+ * while any other fault can have effects.
+ */
 export const STANDALONE_PHASES: readonly FaultKind[] = [
   "pause",
   "inbound",
@@ -23,6 +27,7 @@ export const STANDALONE_PHASES: readonly FaultKind[] = [
   "update",
 ];
 const START_MS = faults.START_MS;
+/** The duration of the phase `lasting`. It's longer than the 6 s that clients may wait. */
 const LASTING_MS = 9000;
 
 /**
@@ -125,7 +130,7 @@ const inboundLoss: Phase = {
   name: "inbound",
   begin(cluster, random) {
     const [node] = randomNodes(cluster, random, 1);
-    // Sometimes longer than the suspicion of membership.
+    // Sometimes the isolation outlasts the suspicion timeout.
     const ms = 1500 + 8000 * random.next() ** 2;
     if (node !== undefined) cluster.at(cluster.now + ms, faults.dropInbound(cluster, node));
     return ms;
@@ -180,8 +185,8 @@ const powerOffs: Phase = {
 };
 
 /**
- * Speakers or nodes that are away for long. Before they return, the others are stable without them,
- * and have all addresses.
+ * Speakers or whole nodes are away for so long that the others take all of their VIPs, and settle
+ * without them.
  */
 const absences: Phase = {
   name: "absent",
@@ -194,7 +199,7 @@ const absences: Phase = {
       else faults.killForGood(cluster, node);
       cluster.at(cluster.now + awayMs, () => faults.comeBack(cluster, node));
     }
-    // Long after the last frame about the failed nodes.
+    // Adds a Service while the nodes are away, long after the last frame about their failure.
     const index = randomInt(random, 300, 900);
     cluster.at(cluster.now + 3500, (now) => {
       const end = cluster.fault("rows", "another group");
@@ -206,7 +211,7 @@ const absences: Phase = {
   },
 };
 
-/** A failure that goes on for longer than clients may wait, often on busy nodes. */
+/** One node fails for longer than clients may wait, while the other speakers are overloaded. */
 const lasting: Phase = {
   name: "busy",
   begin(cluster, random) {
@@ -214,7 +219,8 @@ const lasting: Phase = {
     if (node === undefined) return 0;
     const ends = [faults.replay(cluster, node)];
     const fail = pick(random, [faults.dropInbound, faults.powerOffForGood, faults.killAll]);
-    // Stalls delay a verdict by their length, and the hold of a silent speaker leaves little room.
+    // A stall delays the failure detector by its length. After `killAll`, the suspicion timeout
+    // already uses most of the time that clients may wait, so the stalls are shorter then.
     const stallMs = (fail === faults.killAll ? 150 : 400) * random.next();
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== node);
     const slowness = {
@@ -253,7 +259,7 @@ function replace(cluster: Cluster, random: Random, way: "update" | "stop"): numb
   return nodes.length * gapMs + 2000 + START_MS;
 }
 
-/** Bad links during another failure. */
+/** The links lose, repeat, and delay packets during another random phase. */
 const storm: Phase = {
   name: "loss",
   begin(cluster, random) {
@@ -271,7 +277,7 @@ const storm: Phase = {
   },
 };
 
-/** Watches end, hang, or are late, while rows change. */
+/** Watches of the API server end, hang, or are late, while the address table changes. */
 const api: Phase = {
   name: "apiHung",
   begin(cluster, random) {
@@ -313,8 +319,8 @@ const clocks: Phase = {
 };
 
 /**
- * Groups that are deleted, created, created again at once, or get other candidates, within this
- * time.
+ * Changes the address table at random times within `withinMs`. Some Services are deleted, deleted
+ * and created again at once, or get other candidates, and one is added.
  */
 function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
   const end = cluster.fault("rows", "change");
@@ -349,6 +355,7 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
   );
 }
 
+/** All phases of a random run. */
 export const phases: readonly Phase[] = [
   shortPauses,
   blackouts,

@@ -1,22 +1,23 @@
-/** Functions that draw the random parts of a schedule from a seed. */
+/** Random values and address table rows for simulated runs. */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Random } from "../../speaker/state-machine/machine.ts";
 import type { Cluster } from "./cluster.ts";
 import type { NodeId } from "./events.ts";
 
-/** A whole number in [from, to]. */
+/** Returns a random whole number from `from` to `to`, both included. */
 export function randomInt(random: Random, from: number, to: number): number {
   return from + Math.floor(random.next() * (to - from + 1));
 }
 
+/** Returns a random element of a list that isn't empty. */
 export function pick<T>(random: Random, list: readonly T[]): T {
   const value = list[Math.floor(random.next() * list.length)];
   if (value === undefined) throw new Error("nothing to pick from");
   return value;
 }
 
-/** The list in random order. */
+/** Returns a copy of the list in random order. */
 export function shuffled<T>(random: Random, list: readonly T[]): T[] {
   return list
     .map((value) => ({ value, key: random.next() }))
@@ -24,7 +25,10 @@ export function shuffled<T>(random: Random, list: readonly T[]): T[] {
     .map(({ value }) => value);
 }
 
-/** Rows of the group with this number: one address, or two of different families. */
+/**
+ * Returns the address table rows for the VIPs of one Service: an IPv4 address, and with `isDual`,
+ * also an IPv6 address. They form a group, which has one leader. `index` determines the addresses.
+ */
 export function groupRows(
   index: number,
   candidates: AddressRow["candidates"],
@@ -36,7 +40,7 @@ export function groupRows(
   return addresses.map((address) => ({ address, group, candidates, sample }));
 }
 
-/** Some of the running nodes. */
+/** Returns between one and `most` random nodes whose speakers are running, if any is. */
 export function randomNodes(cluster: Cluster, random: Random, most: number): NodeId[] {
   const running = cluster.nodes.filter(({ state }) => state === "running").map(({ id }) => id);
   return shuffled(random, running).slice(0, randomInt(random, 1, Math.max(1, most)));

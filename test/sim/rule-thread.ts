@@ -1,10 +1,13 @@
-/** A thread that switches one rule off, and runs its scenario. It changes no file. */
+/**
+ * A worker thread that switches one rule of the election off, and runs the scenario that needs the
+ * rule. It edits the source while Node.js loads it, so no file changes.
+ */
 
 import { registerHooks } from "node:module";
 import { parentPort, workerData } from "node:worker_threads";
 import type { Rule } from "./rules.ts";
 
-/** Some rules only matter in a race, which not every seed has. */
+/** The number of seeds to try. Some rules only matter in a race, which not every seed has. */
 const SEEDS = 40;
 
 const rule = workerData as Rule;
@@ -21,7 +24,10 @@ registerHooks({
 });
 const { scenarios } = await import("./scenarios/all.ts");
 
-/** Why the rule isn't shown to be needed. Undefined if its scenario fails without it. */
+/**
+ * Runs the scenario without the rule. Returns undefined if it fails, which shows that the rule is
+ * needed. Otherwise, it returns a message that says what happened instead.
+ */
 function problem(): string | undefined {
   const scenario = scenarios.find(({ name }) => name.includes(rule.scenario));
   if (scenario === undefined) return `there is no scenario "${rule.scenario}"`;

@@ -1,4 +1,7 @@
-/** `npm run sim -- --rules` takes minutes. This test finds a stale rule at once. */
+/**
+ * `npm run sim -- --rules` switches rules of the election off by replacing their code, and takes
+ * minutes. This test finds at once if the quoted code has changed.
+ */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { rules } from "./rules.ts";

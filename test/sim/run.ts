@@ -1,4 +1,4 @@
-/** Runs one seed, and returns the result. */
+/** One random run of the simulation. The seed determines the cluster and its faults. */
 
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { PROFILES } from "../../speaker/election/timing.ts";
@@ -19,6 +19,7 @@ import {
   START_UP_MS,
 } from "./schedule.ts";
 
+/** The seed of a random run, and the settings that override what the seed would choose. */
 export interface RunOptions {
   readonly seed: number;
   /** Number of nodes, instead of the one from the seed. */
@@ -30,7 +31,7 @@ export interface RunOptions {
   readonly isClear?: boolean;
 }
 
-/** Plain data, because it can come from another thread. */
+/** The statistics and the outcome of one random run. It's plain data, so threads can send it. */
 export interface RunResult {
   readonly seed: number;
   readonly nodes: number;
@@ -45,20 +46,20 @@ export interface RunResult {
   readonly links: LinkCounters;
   readonly unread: number;
   readonly faults: ReadonlyMap<FaultKind, number>;
-  /** Number of checks per invariant. */
+  /** How often each checker had something to check, by the checker's name. */
   readonly checks: Readonly<Record<string, number>>;
   readonly longestOverlapMs: number;
   readonly longestLossyOverlapMs: number;
   readonly violation: { readonly invariant: string; readonly message: string } | undefined;
-  /** The last events, if a invariant is broken. */
+  /** The last events before a violation, one line each. Empty if the run passed. */
   readonly recentEvents: readonly string[];
 }
 
-/** One of this number of seeds uses encryption. */
+/** Every seventh seed encrypts the speakers' messages, unless its cluster is large. */
 const ENCRYPTED_EVERY = 7;
 const KEY = Uint8Array.from({ length: 32 }, (_, index) => index);
 
-/** Runs a seed to its end, or to the first broken invariant. A seed always gives the same events. */
+/** Runs a seed to its end, or to its first violation. A seed always gives the same events. */
 export function runSeed({
   seed,
   nodes: wanted,
@@ -123,7 +124,7 @@ export function runSeed({
   };
 }
 
-/** A broken invariant is a result, and so is an error in the machine. */
+/** Returns the violation that ends the run, if any. Any other error counts as one too. */
 function catchViolation(run: () => void): Violation | undefined {
   try {
     run();
@@ -131,7 +132,7 @@ function catchViolation(run: () => void): Violation | undefined {
   } catch (error) {
     if (error instanceof Violation) return error;
     return new Violation(
-      "no machine throws",
+      "no speaker throws",
       0,
       error instanceof Error ? (error.stack ?? error.message) : String(error),
       { cause: error },

@@ -1,4 +1,4 @@
-/** A thread that runs scenarios. */
+/** A worker thread that runs one scenario for each `ScenarioJob` that it receives. */
 
 import { parentPort } from "node:worker_threads";
 import { electors } from "./electors.ts";

@@ -1,4 +1,4 @@
-/** A thread that runs seeds one after another, on request. */
+/** A worker thread that runs a random cluster for each `SeedJob` that it receives. */
 
 import { parentPort } from "node:worker_threads";
 import { electors } from "./electors.ts";
@@ -8,7 +8,7 @@ import type { SeedDone, SeedJob } from "./threads.ts";
 parentPort?.on("message", ({ seed, nodes, elector }: SeedJob) => {
   const begin = performance.now();
   const factory = electors[elector];
-  if (factory === undefined) throw new Error(`no machine ${elector}`);
+  if (factory === undefined) throw new Error(`no elector ${elector}`);
   const result = runSeed({ seed, nodes, elector: factory });
   parentPort?.postMessage({ result, tookMs: performance.now() - begin } satisfies SeedDone);
 });

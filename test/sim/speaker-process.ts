@@ -24,7 +24,7 @@ import { interfaceTo } from "./interfaces.ts";
 import type { LocalClock } from "./local-clock.ts";
 import type { Arrival, NetworkInput } from "./network.ts";
 
-/** CPU time in milliseconds, about that of a small server. */
+/** The CPU time that each kind of step costs, in milliseconds: about that of a small server. */
 const COST_MS = {
   iteration: 0.02,
   systemCall: 0.02,
@@ -32,26 +32,29 @@ const COST_MS = {
   input: 0.04,
   output: 0.01,
 } as const;
-/** Packets that a socket keeps for a process that doesn't read. */
+/** The most packets that a socket buffers while the process doesn't read them. */
 const SOCKET_PACKETS = 512;
 const PORT = 7947;
 const API_SERVICE = { address: "10.96.0.1", port: 443 };
-/** The answer to a kernel probe comes by ICMP. The network sends it twice, for TCP too. */
+/**
+ * A TCP connection that never completes. A kernel probe uses both ICMP and TCP, and the simulated
+ * network delivers the answers to both as ICMP replies.
+ */
 const SILENT_TCP = { connected: () => "pending" as const, abort: () => {} };
-/** The node asks for the descriptors that are ready, so the loop never waits itself. */
+/** A poller that does nothing. `iterate` gives the loop the descriptors that are ready. */
 const POLLER = { add: () => {}, remove: () => {}, wait: () => [] };
 
-/** The machine that the process runs on. */
+/** What a simulated speaker process needs from the node that it runs on. */
 export interface SpeakerHost {
   readonly id: NodeId;
   readonly address: string;
   readonly clock: LocalClock;
   readonly random: Random;
-  /** How many times longer each step takes, as 10 for a CPU limit of 100m. */
+  /** The factor by which each step takes longer, such as 10 for a CPU limit of 100m. */
   slowdown(): number;
-  /** Whether its kernel answers ARP for VIPs. */
+  /** Whether the node's kernel answers ARP for VIPs, as with IPVS without `strictARP`. */
   kernelAnswers(): boolean;
-  /** Whether its data plane forwards the VIP. */
+  /** Whether the node's kube-proxy forwards the VIP's traffic yet. */
   forwardsTo(address: string, now: Instant): boolean;
   send(input: NetworkInput): void;
   post(message: FromPacketThread): void;
@@ -63,18 +66,19 @@ interface Queue<Item> {
   readonly items: Item[];
 }
 
+/** One speaker process from its start to its end. Its node calls `iterate` to let it run. */
 export class SpeakerProcess {
   readonly #host: SpeakerHost;
   readonly #loop: PacketLoop;
   readonly #interfaces: FakeInterfaceMonitor;
   readonly #queues = new Set<Queue<unknown>>();
-  /** By kind, interface, and family. */
+  /** The open packet sockets, by a name of their kind, interface index, and IP family. */
   readonly #sockets = new Map<string, Queue<Uint8Array>>();
   #lastFd = 0;
   readonly #messages = this.#open<PacketThreadMessage>();
   readonly #datagrams = this.#open<Extract<Arrival, { kind: "datagram" }>>();
   readonly #kernelReplies = this.#open<string>();
-  /** The time of the run that the thread has worked up to. */
+  /** The virtual time that the thread has reached. Each step adds its CPU time. */
   #now: Instant;
 
   constructor(host: SpeakerHost, elector: Elector, links: readonly Link[], now: Instant) {
@@ -85,17 +89,17 @@ export class SpeakerProcess {
     this.tell({ kind: "apiService", service: API_SERVICE });
   }
 
-  /** When its last turn ends. */
+  /** The virtual time at which the last iteration of the loop ends. */
   get busyUntil(): Instant {
     return this.#now;
   }
 
-  /** It would answer a request now. */
+  /** Whether the speaker would answer an ARP request now. Right after a pause, it doesn't. */
   get mayAnswer(): boolean {
     return this.#loop.mayAnswer;
   }
 
-  /** A message of the main thread. */
+  /** Queues a message from the main thread for the next iteration. */
   tell(message: PacketThreadMessage): void {
     this.#messages.items.push(message);
   }
@@ -113,7 +117,7 @@ export class SpeakerProcess {
     if (socket !== undefined) enqueue(socket, bytesOf(arrival));
   }
 
-  /** Runs one turn. Returns when the next one is due, unless something arrives earlier. */
+  /** Runs one iteration of the loop. Returns when the next is due, unless a packet comes first. */
   iterate(now: Instant): Instant | "stopped" {
     this.#now = Math.max(this.#now, now);
     this.#spend(COST_MS.iteration);
@@ -177,7 +181,7 @@ export class SpeakerProcess {
     };
   }
 
-  /** A frame on another interface than that of its address reaches nobody. */
+  /** Opens an ARP or NDP socket. It sends no frame about an address of another network. */
   #neighborSocket(index: number, family: IpFamily): PacketSocket {
     return this.#packetSocket(`neighbor ${index} ${family}`, (bytes) => {
       const frame = readFrame(this.#host.id, bytes, family);

@@ -24,6 +24,7 @@ const KINDS: readonly FaultKind[] = [
   "rows",
 ];
 
+/** The totals of several random runs, and the seeds that failed. */
 export class Summary {
   readonly #counts = new Map<string, number>();
   readonly #failed: number[] = [];
@@ -37,7 +38,7 @@ export class Summary {
       "seeds with more than five nodes": result.nodes > 5 ? 1 : 0,
       "seeds with two nodes": result.nodes === 2 ? 1 : 0,
       "seeds with three nodes": result.nodes === 3 ? 1 : 0,
-      "seeds with nodes alone": result.isSilent ? 1 : 0,
+      "seeds with a silent network": result.isSilent ? 1 : 0,
       "seeds with failback rank": result.failback === "rank" ? 1 : 0,
       "changes of readiness": result.readinessChanges,
       nodes: result.nodes,
@@ -48,13 +49,12 @@ export class Summary {
       drops: links.lost,
       duplicates: links.duplicated,
       "late packets": links.late,
-      "packets cut off": links.blocked,
+      "packets blocked": links.blocked,
     };
     for (const kind of KINDS) counts[`fault ${kind}`] = faults.get(kind) ?? 0;
     counts["restarts"] =
       (faults.get("kill") ?? 0) + (faults.get("stop") ?? 0) + (faults.get("powerOff") ?? 0);
-    for (const [checker, count] of Object.entries(checks))
-      counts[`rule ${checker} applied`] = count;
+    for (const [checker, count] of Object.entries(checks)) counts[`checks of ${checker}`] = count;
     for (const [name, count] of Object.entries(counts)) {
       this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
     }
@@ -66,7 +66,11 @@ export class Summary {
     if (result.violation !== undefined) this.#failed.push(result.seed);
   }
 
-  /** @param mustHaveAll a count of zero is an error */
+  /**
+   * Whether no run violated an invariant.
+   *
+   * @param mustHaveAll also requires that each counted kind of event has happened at least once
+   */
   isGood(mustHaveAll: boolean): boolean {
     return this.#failed.length === 0 && (!mustHaveAll || this.#zeros().length === 0);
   }
@@ -78,7 +82,7 @@ export class Summary {
     const zeros = this.#zeros();
     const zeroText = zeros.length === 0 ? "" : `never happened: ${zeros.join(", ")}\n`;
     const failed =
-      this.#failed.length === 0 ? "all rules held" : `BROKEN in seeds ${this.#failed.join(" ")}`;
+      this.#failed.length === 0 ? "no violations" : `VIOLATIONS in seeds ${this.#failed.join(" ")}`;
     const overlaps =
       `longest overlap ${this.#longestOverlapMs.toFixed(0)} ms, ` +
       `with loss ${this.#longestLossyOverlapMs.toFixed(0)} ms`;

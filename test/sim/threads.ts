@@ -1,39 +1,39 @@
-/**
- * Runs seeds and scenarios on several threads. Each run is a separate world, so the order doesn't
- * matter.
- */
+/** Runs seeds and scenarios on several threads. Runs share no state, so any order works. */
 
 import { Worker } from "node:worker_threads";
 import type { RunResult } from "./run.ts";
 
-/** For seed-thread.ts. `machine` is the name of the machine under test. */
+/** Asks a worker thread to run one random cluster. `elector` names the election to test. */
 export interface SeedJob {
   readonly seed: number;
   readonly nodes: number | undefined;
   readonly elector: string;
 }
 
+/** A worker thread's answer to a `SeedJob`. `tookMs` is real time. */
 export interface SeedDone {
   readonly result: RunResult;
   readonly tookMs: number;
 }
 
-/** For scenario-thread.ts. */
+/** Asks a worker thread to run the named scenario with one seed. */
 export interface ScenarioJob {
   readonly name: string;
   readonly seed: number;
   readonly elector: string;
 }
 
+/** A worker thread's answer to a `ScenarioJob`. */
 export interface ScenarioDone {
   readonly job: ScenarioJob;
-  /** Undefined if it passed. */
+  /** The message of the scenario's failure. Undefined if it passed. */
   readonly error: string | undefined;
 }
 
 /**
- * Starts threads with this program in this directory, which answers each job with one message.
+ * Distributes the jobs over worker threads, and calls `done` with each answer.
  *
+ * @param program a file in this directory that answers each job with one message
  * @throws the error that ends a thread
  */
 export async function runOnThreads<Job, Done>(

@@ -5,9 +5,9 @@ import { cacheFolder, LabUnavailable } from "../../../lab/programs.ts";
 
 /** An image of one of MetalLB's programs. */
 export interface MetalLbImage {
-  /** The name in a pod spec. */
+  /** The image's name and tag, as in a pod spec. */
   readonly reference: string;
-  /** The static program in it. */
+  /** The path of the statically linked program that the image contains. */
   readonly file: string;
 }
 
@@ -23,7 +23,7 @@ export function metalLbImages(): {
   return { controller: imageOf("controller"), speaker: imageOf("speaker") };
 }
 
-/** The version is defined in the require line of go.mod. */
+/** Returns the version of MetalLB that the tests use, from the `require` line of go.mod. */
 export function metalLbVersion(): string {
   return (
     /^require go\.universe\.tf\/metallb (\S+)$/m.exec(

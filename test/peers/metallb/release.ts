@@ -9,9 +9,10 @@ import type { Terminal } from "../../lab/page-commands.ts";
 import { METALLB_NAMESPACE, metalLbChart } from "./installation.ts";
 
 /**
- * Applies the objects on its standard input as Argo CD does, and prunes the others in $namespace.
- * Argo CD spares a live object with the option Prune=false, so such a DaemonSet first leaves the
- * set: https://argo-cd.readthedocs.io/en/stable/user-guide/sync-options/#no-prune-resources
+ * A shell command that applies the objects on its standard input as Argo CD does, and prunes the
+ * others in $namespace. Argo CD doesn't prune a live object with the option Prune=false, so the
+ * command first removes such DaemonSets from kubectl's ApplySet:
+ * https://argo-cd.readthedocs.io/en/stable/user-guide/sync-options/#no-prune-resources
  */
 export const APPLY_AND_PRUNE = String.raw`{
   options='@.metadata.annotations.argocd\.argoproj\.io/sync-options'
@@ -48,9 +49,13 @@ export function compatibleChart({ kubeconfig }: Pick<Terminal, "kubeconfig">): s
   return join(folder, "metallb", `metallb-${heraldVersion}.tgz`);
 }
 
+/** A way to deploy a chart: with Helm, or by server-side apply as Argo CD does. */
 export type Tool = keyof typeof TOOLS;
 
-/** A release with fixed values. Its namespace must exist. */
+/**
+ * The release `metallb` with fixed values, and the steps of a switch between MetalLB's chart and
+ * Herald's. Its namespace must exist.
+ */
 export class Release {
   readonly #terminal: Terminal;
   readonly #tool: Tool;
@@ -72,7 +77,7 @@ export class Release {
     await this.#run(`chart=${path}; echo "$0" | ${TOOLS[this.#tool].deploy}`);
   }
 
-  /** Makes the next change of the chart spare these speakers. */
+  /** Annotates a chart's speaker DaemonSet, so that the next change of the chart keeps it. */
   async keepSpeakers(of: Chart): Promise<void> {
     const { keep } = TOOLS[this.#tool];
     await this.#run(`kubectl annotate daemonset ${SPEAKERS[of]} -n $namespace --overwrite ${keep}`);
@@ -86,7 +91,7 @@ export class Release {
     await this.#run(`kubectl delete daemonset ${SPEAKERS[of]} -n $namespace`);
   }
 
-  /** The command gets the values as $0. */
+  /** Runs a shell command with kubectl and Helm. The command gets the values in `$0`, as JSON. */
   async #run(command: string): Promise<void> {
     const { kubeconfig, helmPath = programPath("helm") } = this.#terminal;
     const script = `

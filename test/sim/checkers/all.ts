@@ -1,4 +1,4 @@
-/** Every invariant, new for each run. */
+/** The list of all checkers. Each one watches a simulated run for violations of one invariant. */
 
 import { IsolationChecker } from "./isolation.ts";
 import { LeaderOrReasonChecker } from "./leader-or-reason.ts";
@@ -10,6 +10,7 @@ import { ReachabilityChecker } from "./reachability.ts";
 import { SplitBrainChecker } from "./split-brain.ts";
 import { TermGrowthChecker } from "./term-growth.ts";
 
+/** One checker for each invariant. The summary of a run uses the keys as their names. */
 export interface AllCheckers {
   readonly reachability: ReachabilityChecker;
   readonly leaderOrReason: LeaderOrReasonChecker;
@@ -22,6 +23,11 @@ export interface AllCheckers {
   readonly priority: PriorityChecker;
 }
 
+/**
+ * Creates all checkers. They have state, so each run needs its own.
+ *
+ * @param keys the speakers' encryption keys, for the checker that reads their messages
+ */
 export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
   return {
     reachability: new ReachabilityChecker(),

@@ -1,4 +1,4 @@
-/** A node that receives nothing waits for the hold time before it takes a live node's address. */
+/** The checker for isolated nodes, which receive no frames from any host. */
 
 import { LEARN_CLAIMS_MS, PROFILES } from "../../../speaker/election/timing.ts";
 import { type Instant, isWithin } from "../../../speaker/state-machine/machine.ts";
@@ -6,17 +6,24 @@ import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import { mayPreempt } from "./priority.ts";
 
-/** After other failures, takeovers can still be under way for this time. */
+/** How long after any other fault the checker stays off, because takeovers can be under way. */
 const REST_MS = 2400;
-/** A node can't notice a shorter silence, so it still takes what the order gives it. */
+/**
+ * The time that a node needs to notice that it's isolated. Until then, it may preempt a leader with
+ * a lower priority, as any node may.
+ */
 const UNNOTICED_MS = 450;
 
+/**
+ * Checks that an isolated node waits for the suspicion timeout before it takes a VIP that has a
+ * leader. To such a node all others look dead, although they probably aren't.
+ */
 export class IsolationChecker implements Checker {
   readonly invariant = "a node that receives nothing takes no address at first";
   /** Number of times that a node of a working cluster began to receive nothing. */
   checks = 0;
   readonly #since = new Map<NodeId, Instant>();
-  /** When each node had last received nothing for the whole hold time. */
+  /** When each node last had been isolated for the whole suspicion timeout. */
   readonly #timedOutAt = new Map<NodeId, Instant>();
 
   tick(cluster: ClusterState): void {
@@ -25,7 +32,7 @@ export class IsolationChecker implements Checker {
       if (state !== "running" || cluster.now < faultFreeSince + REST_MS) {
         this.#since.delete(id);
       } else if (!cluster.receivesNothing(id)) {
-        // The node can't notice a gap between two failures in which nothing arrives.
+        // If no packet arrives between two faults, they are one isolation to the node.
         if (receivedAt > (this.#since.get(id) ?? 0) + cluster.transitMs) this.#since.delete(id);
       } else if (!this.#since.has(id) && cluster.now === cluster.changedAt) {
         this.#since.set(id, cluster.now);
@@ -44,7 +51,8 @@ export class IsolationChecker implements Checker {
     const silentMs = cluster.now - (this.#since.get(event.node) ?? -Infinity);
     const leader = [...cluster.leaders(event.address)].find((node) => node !== event.node);
     if (silentMs >= PROFILES.default.suspicionTimeoutMs || leader === undefined) return;
-    // The node has declared the others dead, and has had no time to learn that they're alive.
+    // An earlier isolation has made the node declare the others dead, and it has had no time since
+    // to learn that they're alive.
     const silentSince = cluster.now - silentMs;
     if (isWithin(LEARN_CLAIMS_MS, this.#timedOutAt.get(event.node), silentSince)) return;
     if (silentMs <= UNNOTICED_MS && mayPreempt(cluster, event.address, event.node, leader)) return;

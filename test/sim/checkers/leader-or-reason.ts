@@ -1,18 +1,21 @@
-/**
- * No VIP is without a leader and without a published reason for long, whatever fails. If no
- * candidate has a working speaker, the controller gives the reason.
- */
+/** The checker for VIPs that are down without an explanation. */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { nodeIdOf } from "../events.ts";
 
+/** The longest time for which a VIP may have neither a leader nor a published reason. */
 export const EXPLAINED_WITHIN_MS = 10_000;
 
+/**
+ * Checks that each VIP has a leader, or that a speaker has published why it has none, whatever
+ * fails. It skips a VIP if none of its candidates has a working speaker, because the controller
+ * gives the reason then.
+ */
 export class LeaderOrReasonChecker implements Checker {
   readonly invariant = "a VIP has a leader or a published reason";
-  /** Number of times that a VIP had neither. */
+  /** Number of times that a VIP began to have neither a leader nor a published reason. */
   checks = 0;
   #since = new Map<string, Instant>();
 
@@ -24,8 +27,9 @@ export class LeaderOrReasonChecker implements Checker {
       const since = before.get(address) ?? cluster.now;
       this.#since.set(address, since);
       if (since === cluster.now) this.checks += 1;
-      if (cluster.now - since > EXPLAINED_WITHIN_MS)
+      if (cluster.now - since > EXPLAINED_WITHIN_MS) {
         cluster.fail(this.invariant, `${address} has neither`);
+      }
     }
   }
 }

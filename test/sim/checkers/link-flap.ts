@@ -1,15 +1,16 @@
-/** If only one node's link goes down and up again, only the addresses of that node move. */
+/** The checker for links that go down and up again. */
 
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import { mayPreempt } from "./priority.ts";
 
-/** Time after the flap in which it can still cause moves. */
+/** How long after its end a flap, or any other fault, can still cause moves. */
 const AFTER_MS = 4000;
 
+/** Checks that no other node loses a VIP when one node's link flaps, and nothing else fails. */
 export class LinkFlapChecker implements Checker {
   readonly invariant = "a flapping link moves only its node's addresses";
-  /** Number of flaps without another failure. */
+  /** Number of flaps that were checked, because no other fault happened meanwhile. */
   checks = 0;
   #flapper: NodeId | undefined;
   #leader = new Map<string, NodeId>();
@@ -34,8 +35,9 @@ export class LinkFlapChecker implements Checker {
       if (isFaultFree && hasRested) this.#begin(cluster, node);
       return;
     }
-    if (!isFaultFree || partitioned.some((node) => node !== this.#flapper))
+    if (!isFaultFree || partitioned.some((node) => node !== this.#flapper)) {
       this.#hasOtherFault = true;
+    }
     if (partitioned.includes(this.#flapper)) this.#lastActiveAt = cluster.now;
     if (cluster.now - this.#lastActiveAt < AFTER_MS) return;
     if (!this.#hasOtherFault) this.checks += 1;

@@ -1,18 +1,14 @@
-/**
- * Only a failed node loses its addresses. Nothing moves when speakers pause, crash, or are
- * replaced, when machines pause for up to 900 ms, or when the switch forwards nothing for a while.
- * Only a node that comes earlier in the order may take a VIP then.
- */
+/** The checker for VIPs that move without need. Each move cuts the connections of clients. */
 
 import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import { mayPreempt } from "./priority.ts";
 
-/** Longest pause of a machine that moves nothing, with the default profile. */
+/** The longest pause of a whole machine that must move no VIP, with the default profile. */
 export const SHORT_MACHINE_PAUSE_MS = 900;
-/** Longest time without a speaker that moves nothing, with the default profile. */
+/** The longest absence of a node's speaker that must move no VIP, with the default profile. */
 const LONGEST_ABSENCE_MS = 3_500;
-/** Kinds of failures in which no node dies. */
+/** The kinds of faults in which no node dies, so that no VIP may move. */
 const HARMLESS: readonly FaultKind[] = [
   "pause",
   "machinePause",
@@ -21,12 +17,17 @@ const HARMLESS: readonly FaultKind[] = [
   "blackout",
   "replay",
 ];
-/** Time for the cluster to become stable after other failures. */
+/** How long the checker stays off after a fault that may move VIPs. */
 const REST_MS = 5000;
 
+/**
+ * Checks that only a failed node loses its VIPs. Nothing may move when speakers pause, crash, or
+ * are replaced, when machines pause for up to 900 ms, or when the switch forwards nothing for a
+ * while. Only a node with a higher priority may take a VIP then.
+ */
 export class NeedlessMoveChecker implements Checker {
   readonly invariant = "only a dead node loses its addresses";
-  /** Number of harmless failures without another one at the same time. */
+  /** Number of `HARMLESS` faults that ended while the checker was on. */
   checks = 0;
   readonly #leader = new Map<string, NodeId>();
   #excusedAt = Number.NEGATIVE_INFINITY;
@@ -41,7 +42,7 @@ export class NeedlessMoveChecker implements Checker {
     }
     if (event.kind === "lost") this.#lost(event, cluster);
     if (event.kind !== "leads" || !event.taken) return;
-    // What a node takes in a blackout counts only if the leader yields to it.
+    // No client sees an isolated node take a VIP. That's a move only if the leader yields later.
     const isIsolated =
       cluster.receivesNothing(event.node) ||
       cluster.nodes[event.node]?.elector?.isIsolated === true;
@@ -57,8 +58,8 @@ export class NeedlessMoveChecker implements Checker {
   }
 
   /**
-   * If there are two leaders, one gives way to the other, whichever came last. The other one can be
-   * a node without a speaker.
+   * Checks a node's loss of a VIP, and records who leads the VIP now. After a split brain, that's
+   * the leader that remains, even if it took the VIP first or has no speaker at the moment.
    */
   #lost(
     { address, node, reason }: Extract<SimEvent, { kind: "lost" }>,
@@ -92,7 +93,7 @@ export class NeedlessMoveChecker implements Checker {
         (state === "frozen" && cluster.now - since > SHORT_MACHINE_PAUSE_MS + 1) ||
         (state !== "running" && cluster.now - since > LONGEST_ABSENCE_MS),
     );
-    // When the last speaker with this knowledge has ended, no speaker knows the leaders any more.
+    // If all speakers were down together, none knows the former leaders, so VIPs may move.
     const isRemembered = cluster.nodes.some(
       ({ state, isSettled }) => isSettled && state === "running",
     );

@@ -1,19 +1,23 @@
-/**
- * If all links work and all nodes have the same data, every client gets the same node for an
- * address. This node forwards traffic and is a candidate, and all addresses of a group are on one
- * node. This must be true some time after the last failure, and stay true.
- */
+/** The checker for the steady state of a cluster, after its faults have ended. */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeIdOf, nodeName, type SimEvent } from "../events.ts";
 import { SERVED_WITHIN_MS } from "./reachability.ts";
 
-/** Time after the last failure, the last start of a process, and the last change of a row. */
+/**
+ * The time that the cluster gets to settle after the last fault, the last start of a speaker, and
+ * the last change of the address table.
+ */
 export const SETTLE_MS = 3000;
-/** In a handover, both nodes answer until the successor's claim arrives. */
+/** How long both nodes may answer in a handover, until the successor's claim arrives. */
 const CLAIM_MS = 50;
 
+/**
+ * Checks that every client gets the same node for a VIP, once all links work and all speakers have
+ * the current address table. That node must be a candidate and forward traffic. All VIPs of a
+ * group, such as the two of a dual-stack Service, must be on one node.
+ */
 export class OneLeaderChecker implements Checker {
   readonly invariant = "one leader";
   /** Number of checked groups. */
@@ -35,7 +39,7 @@ export class OneLeaderChecker implements Checker {
       this.#unsettledAt = cluster.now;
       return;
     }
-    // The last node may receive nothing, and then waits for the hold time.
+    // The last running node may be isolated, and then waits for the suspicion timeout.
     const isLastNode = cluster.nodes.filter(({ state }) => state !== "off").length === 1;
     const settleMs = isLastNode ? SERVED_WITHIN_MS : SETTLE_MS;
     if (cluster.now - Math.max(faultFreeSince, this.#unsettledAt) < settleMs) return;

@@ -1,6 +1,7 @@
 /**
- * At the end of a run, each VIP is on the first node in the order. The keys are those of
- * docs/contributing/leadership.md, and don't come from the speakers' comparator.
+ * The checker for the priority of the nodes. It implements the order in
+ * docs/contributing/leadership.md a second time, so that it doesn't share the mistakes of the
+ * speakers' comparator.
  */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
@@ -9,9 +10,13 @@ import { HANDOVER_MS, READINESS_DELAY_MS } from "../../../speaker/election/timin
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName } from "../events.ts";
 
-/** A change of readiness has its effect after this time. A pause or a handover can delay it. */
+/**
+ * The time after which a change of a Node's readiness must have moved its VIPs. A pause or another
+ * handover can come on top of the speakers' own delay.
+ */
 const COUNTS_AFTER_MS = READINESS_DELAY_MS + 2 * HANDOVER_MS;
 
+/** Checks at the end of a run that no VIP has a candidate that should have preempted its leader. */
 export class PriorityChecker implements Checker {
   readonly invariant = "the first node in the order leads in the end";
   /** Number of checked leaders. */
@@ -33,8 +38,9 @@ export class PriorityChecker implements Checker {
 }
 
 /**
- * Readiness counts against a leader only if its rules are stale, the other node's rules aren't, and
- * the change isn't recent.
+ * Whether the node should have taken the VIP from the leader by now. A NotReady leader loses for
+ * that reason only if its kube-proxy rules are stale, the other node's aren't, and the change of
+ * readiness isn't recent.
  */
 function mustPreempt(
   cluster: ClusterState,
@@ -61,9 +67,9 @@ function mustPreempt(
 }
 
 /**
- * Whether the order lets the node take the VIP from a live leader long after the last failure. It
- * does with `failback: rank`, when a change of readiness begins to count, and if a preferred node
- * had no speaker at the last handover.
+ * Whether the node's priority allows it to take the VIP from a live leader, long after the last
+ * fault. That happens with `failback: rank`, when the delay after a change of readiness ends, and
+ * if a preferred node had no speaker at the last handover.
  */
 export function mayPreempt(
   cluster: ClusterState,
@@ -98,7 +104,11 @@ interface Contender {
   readonly isReady: boolean;
 }
 
-/** @param byRank among equals, the rank decides. Otherwise, the leader stays. */
+/**
+ * Whether the node has a higher priority for the VIP than its leader.
+ *
+ * @param byRank if true, MetalLB's hash decides between equal nodes. Otherwise, the leader stays.
+ */
 function comesBefore(
   { group, candidates }: AddressRow,
   node: Contender,

@@ -1,22 +1,27 @@
-/**
- * Liveness at the client: every VIP that has a live, eligible speaker is reachable SERVED_WITHIN_MS
- * after the last change, also while the network or a node continues to misbehave.
- *
- * Two hosts must reach it. A router never forgets the last gratuitous ARP. A new client sends ARP,
- * and may take any of the answers. Neither knows anything about the speakers.
- */
+/** The checker that looks at the VIPs as clients do. */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import { macOf, nodeIdOf, nodeName } from "../events.ts";
 import type { HostId } from "../links.ts";
 
+/** The time after the last change of faults or Services by which clients must reach a VIP. */
 export const SERVED_WITHIN_MS = 6000;
-/** A node that receives nothing sends a gratuitous ARP each minute. The leader may be stalling. */
+/**
+ * How long an isolated node may mislead clients. It believes that it leads all VIPs, and sends a
+ * gratuitous ARP each minute. The real leader corrects that, but may be stalling just then.
+ */
 const DEFENSE_MS = 500;
-/** The failures during which the promise holds. With the others, MetalLB may fail too. */
+/** The faults during which VIPs must be reachable. During the others, MetalLB may fail too. */
 const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap", "order"];
 
+/**
+ * Checks that clients reach every VIP that has a live, eligible speaker, from `SERVED_WITHIN_MS`
+ * after the last change, even while a fault in `LASTING` goes on.
+ *
+ * Two hosts must reach the VIP, and neither knows anything about the speakers. The router never
+ * forgets the last gratuitous ARP. A new client sends an ARP request, and may take any reply.
+ */
 export class ReachabilityChecker implements Checker {
   readonly invariant = "clients reach every VIP that has a live speaker";
   /** Number of checked VIPs. */
@@ -43,7 +48,10 @@ export class ReachabilityChecker implements Checker {
   }
 }
 
-/** Undefined if the router and a new client both reach a node that serves the VIP. */
+/**
+ * Says why the router or a new client can't reach a node that serves the VIP. Returns undefined if
+ * both can.
+ */
 export function whyUnreachable(cluster: ClusterState, row: AddressRow): string | undefined {
   const { network } = cluster;
   const answers = answersFor(cluster, row.address);
@@ -54,13 +62,14 @@ export function whyUnreachable(cluster: ClusterState, row: AddressRow): string |
   for (const mac of cached === undefined ? answers : [cached, ...answers]) {
     const host = network.arp.hostOf(mac);
     const who = mac === cached ? "the router" : "a new client";
-    if (!serves(cluster, host, row))
+    if (!serves(cluster, host, row)) {
       return `${who} sends to ${nodeName(host)}, which can't serve it`;
+    }
   }
   return undefined;
 }
 
-/** The MAC addresses that the switch or the speakers give to the client. */
+/** The MAC addresses in the replies that a client would get to an ARP request for the VIP. */
 function answersFor({ nodes, network, client }: ClusterState, address: string): string[] {
   const suppressed = network.arp.replyOfSwitch(address);
   if (suppressed !== undefined) return [suppressed];

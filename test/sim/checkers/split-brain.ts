@@ -1,24 +1,21 @@
-/**
- * Split brain ends: two leaders of a VIP notice each other within a limited time, if they can. They
- * can if packets get through between them in both directions, or between each of them and a third
- * speaker.
- *
- * The time of a pair begins when both run, both answer, and they can notice each other. It ends
- * when one of these ends.
- */
+/** The checker for split brain, in which two nodes answer for one VIP. */
 
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName } from "../events.ts";
 import type { SimNode } from "../node.ts";
 
 /**
- * Without loss. Each node probes the dead members that it observes in every interval, so the sides
- * of a partition usually find each other within a second. Then they pull each other's claims.
+ * The longest split brain between two nodes that reach each other directly, without packet loss.
+ * Each node probes the dead members that it observes in every interval, so the sides of a partition
+ * usually find each other within a second. Then they pull each other's claims.
  */
 export const OVERLAP_BOUND_MS = 2000;
-/** Through a third speaker, by indirect probes and push-pull. */
+/**
+ * The longest split brain between two nodes that reach each other only through a third speaker, by
+ * indirect probes and push-pull.
+ */
 export const RELAYED_OVERLAP_BOUND_MS = 3000;
-/** With loss. Each step can need several attempts. */
+/** The longest split brain while packets are lost, so that each step can need several attempts. */
 export const LOSSY_OVERLAP_BOUND_MS = 3000;
 
 /** Two nodes that both answer for a VIP. */
@@ -33,12 +30,18 @@ function boundMs(isLossy: boolean, isDirect: boolean): number {
   return isDirect ? OVERLAP_BOUND_MS : RELAYED_OVERLAP_BOUND_MS;
 }
 
+/**
+ * Checks that a split brain ends within a limited time if its two leaders can learn of each other.
+ * They can if packets get through between them in both directions, or between each of them and a
+ * third speaker. The time counts only while both leaders answer and such a path exists.
+ */
 export class SplitBrainChecker implements Checker {
   readonly invariant = "no two leaders that can learn of each other";
-  /** Longest overlap without lost packets, and with them. */
+  /** The longest split brain so far on a direct path without packet loss. */
   longestMs = 0;
+  /** The longest split brain so far during which packets were lost. */
   longestLossyMs = 0;
-  /** Number of checked pairs. */
+  /** Number of split brains that were timed. */
   checks = 0;
   readonly #since = new Map<string, number>();
   /** When the links last lost packets. */

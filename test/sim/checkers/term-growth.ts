@@ -1,7 +1,6 @@
 /**
- * Terms only grow. The terms that one process gives an address grow unless its clock was set back.
- * The term of a new claim is higher than all known ones, unless a network failure hid them.
- * A provisional claim has no term yet. Nobody remembers the terms of a VIP that was removed.
+ * The checker for terms. A claim is a node's statement that it leads a VIP, and its term is the
+ * number that decides between two claims.
  */
 
 import { PROVISIONAL_TERM } from "../../../speaker/election/vip/vip-machine.ts";
@@ -10,7 +9,7 @@ import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import type { SimEvent } from "../events.ts";
 import type { SimNode } from "../node.ts";
 
-/** Failures that don't delay messages between nodes. */
+/** The faults that leave the network working, so that all nodes learn of each claim. */
 const HARMLESS: readonly FaultKind[] = [
   "pause",
   "machinePause",
@@ -22,34 +21,44 @@ const HARMLESS: readonly FaultKind[] = [
   "apiLag",
   "rows",
 ];
-/** If the network works, all nodes know a claim of this age. */
+/** The age at which all nodes know a claim, if the network works. */
 const KNOWN_AFTER_MS = 1000;
-/** Time after a network failure in which its sides can lack each other's claims. */
+/** How long after a network fault the two sides can still lack each other's claims. */
 const HEALED_AFTER_MS = 4000;
 
 /**
- * Wall clocks that differ by more aren't compared. If all nodes have lost their memory, terms
- * follow the clocks.
+ * The largest difference between two wall clocks that counts as none. If no node remembers a term,
+ * the next one comes from the wall clock, so a node whose clock is further behind may use a lower
+ * one.
  */
 const SAME_CLOCK_MS = 250;
 
+/** A claim that a node has sent, and the state of its process and clock at that time. */
 interface Term {
   readonly term: number;
   readonly leader: SimNode;
-  /** Start number of the leader's process at that time. */
+  /** When the leader's process started. It tells that process from later ones on the node. */
   readonly boot: number;
   readonly wallOffsetMs: number;
   readonly madeAt: number;
 }
 
+/**
+ * Checks that the terms of a VIP only grow:
+ *
+ * - The terms that one process uses for a VIP grow, unless its clock was set back.
+ * - The term of a new claim is higher than all earlier ones, unless a network fault hid them.
+ *
+ * It skips provisional claims, which have no term yet, and forgets the terms of a removed VIP.
+ */
 export class TermGrowthChecker implements Checker {
   readonly invariant = "terms only grow";
   /** Number of new claims that were compared with earlier ones. */
   checks = 0;
   readonly #decoder: ClaimDecoder;
-  /** The last claim of each leader, by address. */
+  /** The last claim of each leader, by VIP and then by node. */
   readonly #byLeader = new Map<string, Map<string, Term>>();
-  /** From the newest list of each start of a node. */
+  /** The newest version of each process's list of claims. Older lists can be sent again. */
   readonly #version = new Map<string, number>();
 
   constructor(keys: readonly Uint8Array[]) {
@@ -103,7 +112,7 @@ export class TermGrowthChecker implements Checker {
     this.checks += 1;
     for (const other of leaders.values()) {
       if (other.leader === node || cluster.now - other.madeAt < KNOWN_AFTER_MS) continue;
-      // Nobody remembers a claim that was withdrawn.
+      // Nobody remembers a withdrawn claim, so a node whose clock is behind may use a lower term.
       const isRemembered =
         other.leader.ledVips.has(address) && other.leader.bootUnixMs === other.boot;
       if (!isRemembered && wallOffsetMs < other.wallOffsetMs - SAME_CLOCK_MS) continue;

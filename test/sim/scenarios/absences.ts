@@ -1,6 +1,6 @@
 /**
- * The kernel forwards traffic without the speaker. These scenarios check a node without a speaker,
- * and which of its addresses move.
+ * Scenarios in which a node's speaker is down. The node's kernel forwards traffic without it, so
+ * its VIPs should stay for a while, and another speaker answers ARP for them.
  */
 
 import { strict as assert } from "node:assert";
@@ -11,10 +11,13 @@ import type { SimNode } from "../node.ts";
 import { START_UP_MS } from "../schedule.ts";
 import { describeMove, type Scenario, Fixture } from "./fixture.ts";
 
-/** Longest time without an answer after a speaker has ended: two probe intervals. */
+/** The longest time that ARP may go unanswered after a speaker has ended: two probe intervals. */
 const UNANSWERED_MS = 600;
 
-/** Lets time pass in which clients always get the original node of each address. */
+/**
+ * Runs the cluster for `ms`. Fails if clients get another node for a VIP than in `before`, or no
+ * answer for longer than `UNANSWERED_MS`.
+ */
 function expectSteady(fixture: Fixture, before: ReadonlyMap<string, NodeId>, ms: number): void {
   let unansweredMs = 0;
   for (let passed = 0; passed < ms; passed += 10) {
@@ -62,7 +65,7 @@ const silences = SILENCES.map(({ how, timeoutMs, end }): Scenario => ({
 }));
 
 const startsWithoutApi: Scenario = {
-  name: "a speaker in a crash loop that never gets ready holds its VIPs for 20 s in all",
+  name: "a speaker in a crash loop that never gets ready keeps its VIPs for 20 s in all",
   seeds: [1],
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 3, elector });
@@ -136,7 +139,7 @@ const severalAtOnce: Scenario = {
   },
 };
 
-const powerCutMeanwhile: Scenario = {
+const powerOffMeanwhile: Scenario = {
   name: "a power failure while the node's speaker is down is detected as fast as any other",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 4, elector });
@@ -229,13 +232,13 @@ const partitionMeanwhile: Scenario = {
   },
 };
 
-const healedIsolation = (["sends nothing", "is cut off"] as const).map((what): Scenario => ({
+const healedIsolation = (["sends nothing", "is partitioned"] as const).map((what): Scenario => ({
   name: `a node that ${what} for a while draws no client away from the others when it returns`,
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 4, elector });
     const { cluster } = fixture;
     const rest = faults.otherHosts(cluster, 0);
-    const heal = (what === "is cut off" ? faults.partition : faults.block)(cluster, [0], rest);
+    const heal = (what === "is partitioned" ? faults.partition : faults.block)(cluster, [0], rest);
     fixture.run(20_000);
     heal();
     for (let step = 0; step < 15_000; step++) {
@@ -248,6 +251,7 @@ const healedIsolation = (["sends nothing", "is cut off"] as const).map((what): S
   },
 }));
 
+/** The scenarios in which a node's speaker is down or restarts, or a node returns. */
 export const absenceScenarios: readonly Scenario[] = [
   ...healedIsolation,
   ...silences,
@@ -255,7 +259,7 @@ export const absenceScenarios: readonly Scenario[] = [
   rollout,
   quickCrashes,
   severalAtOnce,
-  powerCutMeanwhile,
+  powerOffMeanwhile,
   notAllowedMeanwhile,
   proxyDies,
   partitionMeanwhile,

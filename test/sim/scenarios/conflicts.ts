@@ -1,6 +1,6 @@
 /**
- * The network decides who leads an address. In these scenarios, speakers can't talk to each other
- * although clients reach all of their nodes, or another machine has an address of the pool.
+ * Scenarios in which only ARP can tell who has a VIP: speakers can't talk to each other although
+ * clients reach all of their nodes, or another machine has an address of the pool.
  */
 import { strict as assert } from "node:assert";
 import type { ElectionOutput, Elector } from "../../../speaker/election/election-protocol.ts";
@@ -14,12 +14,15 @@ import { SECOND } from "../interfaces.ts";
 import { groupRows } from "../random-values.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 
-/** Time for which two nodes may answer, because a claim and an announcement travel. */
+/** How long two nodes may answer for a VIP while a claim or a gratuitous ARP is on its way. */
 const BOTH_MS = 60;
-/** Speakers that can't talk and probe at the same time both announce. The next probe settles it. */
+/**
+ * How long two nodes may answer if their speakers can't talk, and send their ARP probes at the same
+ * time. Both then take the VIP, until the next probe shows the conflict.
+ */
 const RACE_MS = SLOW_PROBE_INTERVAL_MS + BOTH_MS;
 
-/** Time passes. At no moment do clients get two nodes for an address for longer than `bothMs`. */
+/** Runs the cluster for `ms`. Fails if clients get two nodes for a VIP for over `bothMs`. */
 function withOneAnswer(fixture: Fixture, ms: number, stepMs = 20, bothMs = BOTH_MS): void {
   const since = new Map<string, number>();
   for (let at = 0; at < ms; at += stepMs) {
@@ -36,7 +39,10 @@ function withOneAnswer(fixture: Fixture, ms: number, stepMs = 20, bothMs = BOTH_
   }
 }
 
-/** In a handover, both nodes forward the traffic. A checker limits its length. */
+/**
+ * Whether the VIP's last event is a handover. Both nodes forward the traffic then, so two answers
+ * do no harm, and a checker limits their duration.
+ */
 function isHandedOver(fixture: Fixture, address: string): boolean {
   const last = fixture.cluster.recentEvents.findLast((event) => {
     return "address" in event && event.address === address;
@@ -44,7 +50,7 @@ function isHandedOver(fixture: Fixture, address: string): boolean {
   return last?.kind === "leads" && last.reason === "HandedOver";
 }
 
-/** Addresses that moved since `before`, and the nodes that had them. */
+/** Returns the former leader of each VIP whose leader differs from that in `before`. */
 function movedFrom(fixture: Fixture, before: ReadonlyMap<string, NodeId>): NodeId[] {
   return [...before].flatMap(([address, node]) => (fixture.leader(address) === node ? [] : [node]));
 }
@@ -128,7 +134,7 @@ const otherKey: Scenario = {
   },
 };
 
-/** A later version: its messages have more fields, and there is a new kind of message. */
+/** Makes an election look like a later version, with more fields and a new kind of message. */
 function nextVersion(elector: Elector): Elector {
   const change = (bytes: Uint8Array): Uint8Array[] => {
     const text = Buffer.from(bytes).toString("latin1");
@@ -188,7 +194,7 @@ const newAddress: Scenario = {
     const { network } = fixture.cluster;
     const before = fixture.leaderByVip();
     const changed = fixture.cluster.fault("partition", "a node has another IP address");
-    // Its speaker still uses the old one.
+    // The node's speaker still uses the old address, so it gets no messages.
     network.ipLost.add(2);
     withOneAnswer(fixture, 10_000, 100);
     assert.ok(movedFrom(fixture, before).every((node) => node === 2));
@@ -284,7 +290,7 @@ const speakersDisconnected: Scenario = {
 };
 
 const coldAndClosed: Scenario = {
-  name: "after a power cut with all ports closed, each VIP gets one leader",
+  name: "after a power failure with all ports closed, each VIP gets one leader",
   run(seed, elector) {
     const fixture = new Fixture({
       seed,
@@ -419,7 +425,7 @@ const flapAfterOtherLoss: Scenario = {
   },
 };
 
-/** Addresses in a second network, to which these nodes have an interface. */
+/** Gives these nodes an interface to a second network, and adds twelve VIPs in that network. */
 function addSecondNetwork(fixture: Fixture, nodes: readonly NodeId[]): void {
   for (const node of nodes) {
     fixture.cluster.node(node).setCarrier(true, fixture.cluster.now, SECOND.interface);
@@ -469,6 +475,7 @@ const onlyOneInNetwork: Scenario = {
   },
 };
 
+/** The scenarios with closed ports, lost links, and other hosts that use a VIP. */
 export const conflictScenarios: readonly Scenario[] = [
   publicInterface,
   onlyOneInNetwork,

@@ -1,4 +1,4 @@
-/** Rare sizes of clusters, and failures that happen together. */
+/** Scenarios with unusual cluster sizes, and with faults that happen together. */
 import { strict as assert } from "node:assert";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
@@ -24,7 +24,7 @@ function missedBy({ events }: Fixture, node: NodeId): string[] {
   return [...states].filter(([, state]) => state !== "alive").map(([name]) => name);
 }
 
-/** The pods of all Services are gone for this time, and then run on these nodes. */
+/** Deletes the pods of all Services, and after `gapMs` starts new ones on the nodes `to`. */
 function movePods(fixture: Fixture, to: readonly NodeId[], gapMs: number): void {
   const { cluster } = fixture;
   const rows = cluster.rows();
@@ -35,7 +35,7 @@ function movePods(fixture: Fixture, to: readonly NodeId[], gapMs: number): void 
 }
 
 const largeClusterHeals: Scenario = {
-  name: "in a cluster of 44, a node that was cut off from the others finds all of them again",
+  name: "in a cluster of 44, a node that was partitioned from the others finds all of them again",
   seeds: [1],
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 44, groups: 5, elector });
@@ -392,6 +392,7 @@ const switchReboots: Scenario = {
   },
 };
 
+/** The scenarios with large clusters, wrong clocks, and combinations of faults. */
 export const edgeCaseScenarios: readonly Scenario[] = [
   largeClusterHeals,
   rebootWithOldClock,

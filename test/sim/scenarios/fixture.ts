@@ -1,6 +1,6 @@
 /**
- * A cluster for one scenario. It starts, the scenario causes failures, and then checks the
- * addresses.
+ * What all scenarios share. A scenario starts a simulated cluster, injects faults, and checks where
+ * the VIPs are.
  */
 
 import { strict as assert } from "node:assert";
@@ -16,10 +16,10 @@ import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import { groupRows } from "../random-values.ts";
 import { START_UP_MS } from "../schedule.ts";
 
-/** A starting cluster can wait three seconds for missing nodes. */
+/** How long the start of a cluster counts as a fault. Speakers can wait 3 s for missing nodes. */
 const STARTED_MS = 4500;
 
-/** An address moved to another node. */
+/** The move of a VIP to another node. `from` is undefined for the VIP's first leader. */
 export interface Move {
   readonly at: Instant;
   readonly address: string;
@@ -28,6 +28,7 @@ export interface Move {
   readonly reason: LeadReason;
 }
 
+/** The settings of a scenario's cluster. */
 export interface FixtureOptions extends Partial<
   Pick<
     ClusterOptions,
@@ -36,16 +37,20 @@ export interface FixtureOptions extends Partial<
 > {
   readonly seed: number;
   readonly nodes: number;
-  /** Groups with one address each. Every node is a candidate for all of them. */
+  /** The number of Services, 12 by default. Each has one VIP, with every node as a candidate. */
   readonly groups?: number;
   readonly profile?: Profile["name"];
   readonly elector?: ElectorFactory | undefined;
   /** Changes the network before the cluster starts. */
   readonly prepare?: (cluster: Cluster) => void;
-  /** By default, the cluster starts by itself. Scenarios about starting set this to false. */
+  /**
+   * How long the constructor runs the cluster. By default, that's long enough for every VIP to have
+   * a leader. Scenarios about the start itself set it to 0.
+   */
   readonly startUpMs?: number;
 }
 
+/** A started cluster for one scenario, with a record of its events, and common steps and checks. */
 export class Fixture {
   readonly cluster: Cluster;
   readonly moves: Move[] = [];
@@ -81,15 +86,17 @@ export class Fixture {
     this.cluster.run(startUpMs);
   }
 
+  /** Returns all nodes as candidates for a VIP, with equal preference. */
   everyone(): AddressRow["candidates"] {
     return this.cluster.nodes.map(({ name }) => ({ node: name, score: 0 }));
   }
 
-  /** Lets time pass. */
+  /** Runs the cluster for `ms` milliseconds of virtual time. */
   run(ms: number): void {
     this.cluster.run(ms);
   }
 
+  /** Returns all VIPs. */
   addresses(): string[] {
     return this.cluster.rows().map(({ address }) => address);
   }
@@ -99,7 +106,7 @@ export class Fixture {
     return [...this.cluster.answers(address)].filter((node) => this.cluster.node(node).forwards);
   }
 
-  /** The only node that clients get. */
+  /** Returns the node that clients get for the VIP. Fails unless there is exactly one. */
   leader(address: string): NodeId {
     const leaders = this.leaders(address);
     const [leader] = leaders;
@@ -110,18 +117,19 @@ export class Fixture {
     return leader;
   }
 
+  /** Returns the VIPs that the node leads. */
   led(node: NodeId): string[] {
     return [...this.cluster.node(node).ledVips.keys()];
   }
 
-  /** A node with at least one address. */
+  /** Returns a node that leads at least one VIP: the leader of the first VIP. */
   anyLeader(): NodeId {
     const [address] = this.addresses();
     assert.ok(address !== undefined);
     return this.leader(address);
   }
 
-  /** The current leaders. */
+  /** Returns the leader of each VIP. Fails unless each has exactly one. */
   leaderByVip(): ReadonlyMap<string, NodeId> {
     return new Map(this.addresses().map((address) => [address, this.leader(address)]));
   }
@@ -130,14 +138,14 @@ export class Fixture {
     return this.moves.filter((move) => move.at >= at);
   }
 
-  /** No address has moved since then. */
+  /** Fails if any VIP has moved since the virtual time `since`. */
   expectNoMoves(since: Instant): void {
     assert.deepEqual(this.movesSince(since).map(describeMove), [], "nothing moves");
   }
 
   /**
-   * Waits until each address has one leader that answers. Returns the time that it took. The time
-   * is limited.
+   * Runs the cluster until each VIP has exactly one leader that answers, and returns the time that
+   * it took. Fails after `mostMs`.
    */
   untilLed(mostMs: number): number {
     const begin = this.cluster.now;
@@ -153,7 +161,7 @@ export class Fixture {
     return this.cluster.now - begin;
   }
 
-  /** Clients reach every VIP within this time, and continue to. */
+  /** Runs the cluster for `withinMs`, and then fails unless clients reach every VIP for `forMs`. */
   expectServed(withinMs = SERVED_WITHIN_MS, forMs = 4_000): void {
     this.run(withinMs);
     for (let passed = 0; passed <= forMs; passed += 50) {
@@ -169,7 +177,7 @@ export class Fixture {
     }
   }
 
-  /** Lets time pass, and returns for how long some VIP wasn't served, to the millisecond. */
+  /** Runs the cluster for `withinMs`, and returns for how many ms any VIP was unreachable. */
   outageMs(withinMs: number): number {
     const { cluster } = this;
     let outageMs = 0;
@@ -180,17 +188,17 @@ export class Fixture {
     return outageMs;
   }
 
-  /** Exactly these Nodes are NotReady from now on. */
+  /** Makes these Nodes NotReady, and all others Ready. */
   setNotReady(...nodes: NodeId[]): void {
     this.cluster.api.broadcast({ kind: "notReady", nodes: nodes.map(nodeName) }, this.cluster.now);
   }
 
-  /** These nodes lose kube-proxy. Their rules stay. */
+  /** Stops kube-proxy on these nodes. Its rules stay, so the nodes still forward traffic. */
   stopKubeProxy(...nodes: NodeId[]): void {
     for (const node of nodes) this.cluster.api.loseKubeProxy(node, this.cluster.now);
   }
 
-  /** The user prefers this node for all VIPs. */
+  /** Makes this node the user's preferred node for all VIPs. */
   prefer(node: NodeId): void {
     this.setCandidates(
       this.everyone().map((each, id) => ({ ...each, score: Number(id === node) })),
@@ -211,7 +219,7 @@ export class Fixture {
     return row.address;
   }
 
-  /** The candidates without these nodes. */
+  /** Returns all nodes except these as candidates for a VIP. */
   everyoneBut(...nodes: NodeId[]): AddressRow["candidates"] {
     return this.everyone().filter((_, id) => !nodes.includes(id));
   }
@@ -225,7 +233,7 @@ export class Fixture {
       if (other !== undefined) this.#lastLeader.set(event.address, other);
     }
     if (event.kind !== "leads" || !event.taken) return;
-    // No client sees what a node takes while it receives nothing.
+    // No client sees an isolated node take a VIP, so that's no move.
     const isLed = this.cluster.leaders(event.address).size > 1;
     if (isLed && this.cluster.receivesNothing(event.node)) return;
     const from = this.#lastLeader.get(event.address);
@@ -242,19 +250,22 @@ export class Fixture {
   }
 }
 
+/** Formats a move for the message of a failed assertion. */
 export function describeMove({ at, address, from, to, reason }: Move): string {
   const source = from === undefined ? "nobody" : nodeName(from);
   return `${at.toFixed(0)} ms: ${address} ${source} -> ${nodeName(to)} (${reason})`;
 }
 
-/**
- * A test: a sentence, and the function that runs with each of a few seeds.
- *
- * @throws Violation, AssertionError when it fails
- */
+/** A test of the election in a simulated cluster. */
 export interface Scenario {
   /** The expected behavior, as a sentence. */
   readonly name: string;
+  /** The seeds to run it with, instead of the usual ones. Most slow scenarios name only one. */
   readonly seeds?: readonly number[];
+  /**
+   * Runs the scenario, by default with the real election.
+   *
+   * @throws Violation or AssertionError if it fails
+   */
   run(seed: number, elector?: ElectorFactory): void;
 }

@@ -1,6 +1,7 @@
 /**
- * A host has the speakers' key, and sends changed copies of their messages. It can take any VIP
- * meanwhile, so these scenarios run without checkers, and only judge what is left afterwards.
+ * An attacker has the speakers' key, and sends changed copies of their messages. The attacker can
+ * take any VIP meanwhile, so the scenario runs without checkers, and only checks that the cluster
+ * recovers.
  */
 
 import { strict as assert } from "node:assert";
@@ -14,7 +15,7 @@ import { randomInt, pick } from "../random-values.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 
 const NODES = 4;
-/** Of a datagram that has a whole message, and isn't encrypted. See `envelope.ts`. */
+/** The header of a datagram that contains a whole message, and isn't encrypted. */
 const HEADER = Uint8Array.of(0x48, 0, 0, 0, 0, 0, 0, 0, 0, 1);
 const NAMES = Array.from({ length: NODES + 1 }, (_, id) => nodeName(id));
 const STATES = ["alive", "suspect", "dead", "left", "pending", "leader", "releasing", "conflict"];
@@ -27,7 +28,7 @@ function forge(text: string, random: Random, wallMs: number): string {
     if (STATES.includes(value)) return pick(random, STATES);
     return pick(random, [...ODD_TEXTS, `${value}/x`]);
   };
-  // The largest counter that a speaker accepts is among these.
+  // These include the largest term, version, or incarnation that a speaker accepts.
   const large = [2 ** 47, 2 ** 47 + wallMs, Number.MAX_SAFE_INTEGER];
   const numberFor = (value: number): number =>
     pick(random, [0, value + randomInt(random, 1, 9), ...large]);
@@ -71,7 +72,8 @@ const forged: Scenario = {
       fixture.run(randomInt(random, 0, 10));
     }
     fixture.expectServed(30_000);
-    // A forged list with the version of a real one stays until its publisher sends the next.
+    // A forged list of claims that has the version of a real one stays until its publisher sends
+    // the next version. A restart makes the leader do that.
     const leader = fixture.anyLeader();
     faults.restart(cluster, leader, 1_500, "update");
     fixture.expectServed(10_000);
@@ -84,4 +86,5 @@ const forged: Scenario = {
   },
 };
 
+/** The scenarios with an attacker who has the speakers' key. */
 export const forgedScenarios: readonly Scenario[] = [forged];

@@ -1,4 +1,7 @@
-/** A node that receives nothing can't know whether it's the last one, deaf, or without a switch. */
+/**
+ * Scenarios with isolated nodes, which receive no frames. Such a node can't know whether all others
+ * have failed, its own reception is broken, or the switch is down.
+ */
 
 import { strict as assert } from "node:assert";
 import { mock } from "node:test";
@@ -10,21 +13,24 @@ import { SECOND } from "../interfaces.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 import { withTwoInterfaces } from "./subnets.ts";
 
-/** One probe interval, the hold time, and three ARP probes. MetalLB needs about 6 s. */
+/**
+ * The time that the last running node gets to take over: one probe interval, the suspicion timeout,
+ * and three ARP probes. MetalLB needs about 6 s.
+ */
 const LAST_NODE_MS = 4_600;
 
 function allNodes({ cluster }: Fixture): NodeId[] {
   return cluster.nodes.map(({ id }) => id);
 }
 
-/** A client asks for an unrelated address, which is a frame for every node. */
+/** Makes the client broadcast an unrelated ARP request every `gapMs`, for the next `forMs`. */
 function askEvery({ cluster }: Fixture, gapMs: number, forMs: number): void {
   for (let at = gapMs; at < forMs; at += gapMs) {
     cluster.at(cluster.now + at, () => cluster.resolve("203.0.113.1"));
   }
 }
 
-/** Each node receives a frame, even in a blackout. */
+/** Delivers an unrelated ARP request to each node, even while the switch forwards nothing. */
 function receiveFrame({ cluster }: Fixture): void {
   const [from, address] = [cluster.client, "203.0.113.1"];
   const request = { kind: "probe", from, address, bytes: requestOf(from, address) } as const;
@@ -128,7 +134,7 @@ const hearsNeighbors: Scenario = {
     cluster.fault("partition", "each node is alone with its neighbors");
     faults.blackout(cluster, 10_000);
     for (let ms = 0; ms < 13_000; ms += 250) {
-      // From other virtual machines on each hypervisor.
+      // These frames come from other virtual machines on each node's hypervisor.
       receiveFrame(fixture);
       fixture.run(250);
     }
@@ -343,7 +349,7 @@ const announcesAfterProvisionalClaims: Scenario = {
 };
 
 const isolatedNode: Scenario = {
-  name: "a deaf node that takes all VIPs misleads clients only for a moment",
+  name: "an isolated node that takes all VIPs misleads clients only for a moment",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 3, groups: 6, elector });
     faults.overload(fixture.cluster, [0], { stallMs: 300 });
@@ -356,7 +362,7 @@ const isolatedNode: Scenario = {
 };
 
 const isolatedInLargeCluster: Scenario = {
-  name: "a deaf node hands no VIP to the nodes that it still takes for alive",
+  name: "an isolated node hands no VIP to the nodes that it still takes for alive",
   seeds: [1],
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 18, groups: 18, failback: "rank", elector });
@@ -368,7 +374,7 @@ const isolatedInLargeCluster: Scenario = {
 };
 
 const preemptsLater: Scenario = {
-  name: "a leader that can't yield is overruled after a blackout, and not as it begins",
+  name: "a leader that can't yield is preempted after a blackout, and not as it begins",
   seeds: [1],
   run(seed, elector) {
     for (const ms of [2_000, 10_000]) {
@@ -422,7 +428,7 @@ const downWhateverCameBefore: Scenario = {
 };
 
 const largeMinority: Scenario = {
-  name: "in a cluster of 24, a node that was cut off from the speakers keeps none of their VIPs",
+  name: "in a cluster of 24, a node that got no messages for a while keeps no VIP of the others",
   seeds: [1],
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 24, groups: 0, elector });
@@ -459,6 +465,7 @@ const largeFailover: Scenario = {
   },
 };
 
+/** The scenarios with rebooting switches, silent networks, and nodes that receive nothing. */
 export const isolationScenarios: readonly Scenario[] = [
   ...lastNode,
   rareFrames,

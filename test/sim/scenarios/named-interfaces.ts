@@ -1,11 +1,11 @@
-/** Advertisements that select only some nodes, or name another interface for each. */
+/** Scenarios with L2Advertisements that select only some nodes, or one interface on each node. */
 
 import { strict as assert } from "node:assert";
 import * as faults from "../faults.ts";
 import { SECOND } from "../interfaces.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 
-/** Each node has its own name for the interface, and an advertisement that names it. */
+/** Starts a cluster whose nodes have different interface names, each with its advertisement. */
 function withOwnNames(...[seed, elector]: Parameters<Scenario["run"]>): Fixture {
   const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector });
   const { cluster } = fixture;
@@ -81,6 +81,7 @@ const lacksInterface: Scenario = {
   },
 };
 
+/** The scenarios in which advertisements name the interfaces of the VIPs. */
 export const namedInterfaceScenarios: readonly Scenario[] = [
   staysPut,
   handsOver,

@@ -1,4 +1,4 @@
-/** A node, the gateway, or MetalLB has the address of a VIP. */
+/** Scenarios in which a VIP is already in use: by a node, the gateway, a host, or MetalLB. */
 
 import { strict as assert } from "node:assert";
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
@@ -7,21 +7,24 @@ import * as faults from "../faults.ts";
 import { groupRows } from "../random-values.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 
-/** In the subnet of the nodes. */
+/** A floating IP in the nodes' subnet, which another program configures on a node. */
 const FLOATING = "10.0.9.9";
 
 function addVip({ cluster }: Fixture, address: string, candidates: readonly Candidate[]): void {
   cluster.api.upsert({ address, group: address, candidates }, cluster.now);
 }
 
-/** The node's kernel has the address, and drops ping and TCP for it. */
+/** Adds the address to the node's interface. The node answers ARP for it, but not ping or TCP. */
 function configure({ cluster }: Fixture, node: NodeId, address: string): void {
   cluster.node(node).changeInterfaces((each) => each.addAddresses([address]), cluster.now);
   cluster.network.arp.foreignIps.set(node, new Set([address]));
   cluster.network.arp.dropsPing.add(node);
 }
 
-/** Each returns the address of a VIP that node 2 may not lead. */
+/**
+ * The cases of an address in use, by their description. Each sets its case up, and returns the
+ * address. Node 2 is no candidate for it.
+ */
 const OWNERS: Readonly<Record<string, (fixture: Fixture) => string>> = {
   "a floating IP of a node that may not lead it"(fixture) {
     configure(fixture, 2, FLOATING);
@@ -156,7 +159,8 @@ const silentHost: Scenario = {
     assert.ok(fixture.events.some((event) => event.kind === "inUse" && event.address === replaced));
     assert.deepEqual(fixture.moves, []);
     cluster.api.remove(replaced, cluster.now);
-    // The reply can come from a cache, so the wait has an end.
+    // An ARP reply can come from a stale cache, so the speaker doesn't wait for the controller
+    // forever, and takes the VIP that wasn't replaced.
     fixture.untilLed(3_000);
     assert.deepEqual(fixture.leaders(replaced), []);
   },
@@ -181,6 +185,7 @@ const closedBehindCache: Scenario = {
   },
 };
 
+/** The scenarios in which something other than a Herald speaker has the address of a VIP. */
 export const ownerScenarios: readonly Scenario[] = [
   ...blocked,
   ownAddress,

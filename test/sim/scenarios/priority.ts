@@ -1,4 +1,4 @@
-/** The order of the nodes: preferences, readiness, cordons, and rolling updates. */
+/** Scenarios about the priority of nodes: preferences, readiness, cordons, and rolling updates. */
 
 import { strict as assert } from "node:assert";
 import { NEW_VIP_MS, READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
@@ -23,7 +23,10 @@ function oneVip(...[seed, elector]: Parameters<Scenario["run"]>): OneVip {
   return { fixture, leader, second: (leader + 1) % 3, third: (leader + 2) % 3 };
 }
 
-/** The node's readiness changes every ten seconds. The others in `always` are NotReady. */
+/**
+ * Toggles the Node's readiness every 10 s for `seconds`, and expects that clients are served. The
+ * Nodes in `always` are NotReady all the time.
+ */
 function flapReadiness(fixture: Fixture, node: NodeId, seconds: number, ...always: NodeId[]): void {
   for (let second = 0; second < seconds; second += 10) {
     fixture.setNotReady(...always, ...(second % 20 === 0 ? [node] : []));
@@ -289,7 +292,7 @@ const restartWhileNotReady: Scenario = {
 };
 
 const preemptedDuringRestart: Scenario = {
-  name: "a speaker that was overruled while it restarted doesn't announce its former VIP",
+  name: "a speaker that was preempted while it restarted doesn't announce its former VIP",
   run(seed, elector) {
     const { fixture, leader } = oneVip(seed, elector);
     fixture.stopKubeProxy(leader);
@@ -401,33 +404,36 @@ const rollingUpdate: Scenario = {
   },
 };
 
-/** Gives the VIP these nodes as its tiers, best first, as the Services on a shared IP do. */
-function setTiers(fixture: Fixture, ...nodes: NodeId[]): void {
+/**
+ * Gives the VIP these candidates with a growing shared IP penalty, so that the first is best. A
+ * node has a penalty if it can't serve all Services on a shared IP.
+ */
+function setPenalties(fixture: Fixture, ...nodes: NodeId[]): void {
   fixture.setCandidates(
     nodes.map((id, sharedIpPenalty) => ({ node: nodeName(id), score: 0, sharedIpPenalty })),
   );
 }
 
-const followsTier: Scenario = {
+const followsPenalty: Scenario = {
   name: "a shared VIP follows the node that serves all of its Services, without a gap",
   run(seed, elector) {
     const { fixture, leader, second, third } = oneVip(seed, elector);
     fixture.run(NEW_VIP_MS);
     fixture.cluster.node(second).dataPlaneDelayMs = 1_000;
-    setTiers(fixture, second, third, leader);
+    setPenalties(fixture, second, third, leader);
     assert.equal(fixture.outageMs(4_000), 0);
     assert.equal(fixture.anyLeader(), second);
   },
 };
 
-const nextTier = (["with", "without"] as const).map((api): Scenario => ({
-  name: `a shared VIP fails over to its next tier as fast as any VIP, ${api} the API server`,
+const nextPenalty = (["with", "without"] as const).map((api): Scenario => ({
+  name: `a shared VIP fails over to the next best node as fast as any VIP, ${api} the API server`,
   run(seed, elector) {
     for (const step of [1, 2]) {
       const { fixture, leader } = oneVip(seed, elector);
       const next = (leader + step) % 3;
       const last = (leader + 3 - step) % 3;
-      setTiers(fixture, leader, next, last);
+      setPenalties(fixture, leader, next, last);
       fixture.run(1_000);
       if (api === "without") faults.loseApi(fixture.cluster, [0, 1, 2], 60_000, "away");
       const begin = fixture.cluster.now;
@@ -471,6 +477,7 @@ const onlyWorker: Scenario = {
   },
 };
 
+/** The scenarios that check which node gets a VIP, and when it may preempt the leader. */
 export const priorityScenarios: readonly Scenario[] = [
   ...duringRestart,
   preferredReturns,
@@ -497,7 +504,7 @@ export const priorityScenarios: readonly Scenario[] = [
   cordon,
   mixedDraining,
   rollingUpdate,
-  followsTier,
-  ...nextTier,
+  followsPenalty,
+  ...nextPenalty,
   largeStall,
 ];

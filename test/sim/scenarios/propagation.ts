@@ -1,4 +1,4 @@
-/** Checks that claims arrive soon, and need few bytes. */
+/** Scenarios that check how fast claims reach all speakers, and how many bytes they need. */
 
 import { strict as assert } from "node:assert";
 import { Election } from "../../../speaker/election/election.ts";
@@ -13,7 +13,7 @@ const KNOWN_MS = 200;
 /** Maximum size of a list with 5,000 claims, in bytes. */
 const LIST_BYTES = 120_000;
 
-/** Number of the leader's addresses that the node knows to be there. */
+/** Counts the leader's VIPs for which the speaker of `node` knows that leader. */
 function known(fixture: Fixture, node: NodeId, leader: SimNode): number {
   const { elector } = fixture.cluster.node(node);
   assert.ok(elector instanceof Election);
@@ -21,7 +21,7 @@ function known(fixture: Fixture, node: NodeId, leader: SimNode): number {
     .length;
 }
 
-/** Gives one node this number of groups that no other node can have. */
+/** Adds `groups` VIPs that have this node as their only candidate. */
 function giveTo(fixture: Fixture, leader: NodeId, groups: number): void {
   const candidates = [{ node: fixture.cluster.node(leader).name, score: 0 }];
   for (let index = 1000; index < 1000 + groups; index++) {
@@ -68,4 +68,5 @@ const bytes: Scenario = {
   },
 };
 
+/** The scenarios in which one node leads thousands of VIPs, and the others must learn that. */
 export const propagationScenarios: readonly Scenario[] = [thousandOf(10), thousandOf(40), bytes];

@@ -1,6 +1,7 @@
 /**
- * Networks and nodes as people have them. Each ordinary event happens on each kind of network, and
- * only what clients see counts.
+ * Scenarios with networks that don't behave like a plain switch, such as those with ARP suppression
+ * or proxy ARP. Each ordinary event happens on each kind of network, and only what clients see
+ * counts.
  */
 import { strict as assert } from "node:assert";
 import { REFRESH_MS, RESTART_TIMEOUT_MS } from "../../../speaker/election/timing.ts";
@@ -10,6 +11,7 @@ import * as faults from "../faults.ts";
 import { groupRows } from "../random-values.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 
+/** The kinds of networks, by their description. Each sets up a cluster before it starts. */
 const NETWORKS: Readonly<Record<string, (cluster: Cluster) => void>> = {
   "a plain switch": () => {},
   "ARP suppression": ({ network }) => {
@@ -35,7 +37,7 @@ const NETWORKS: Readonly<Record<string, (cluster: Cluster) => void>> = {
   },
 };
 
-/** Each gets a stage with four nodes, and the leader of a VIP. */
+/** The events, by their description. Each gets a cluster of four nodes, and a VIP's leader. */
 const EVENTS: Readonly<Record<string, (fixture: Fixture, leader: NodeId) => void>> = {
   "a new Service": (fixture) => fixture.addVip(500),
   "a pod that moves to another node": (fixture, leader) => {
@@ -75,7 +77,8 @@ const EVENTS: Readonly<Record<string, (fixture: Fixture, leader: NodeId) => void
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
     const heal = faults.partition(cluster, [leader, cluster.gateway, cluster.client], others);
     fixture.run(40_000);
-    // The new speaker doesn't know that the others were dead, so they have nothing to refute.
+    // The restarted speaker has forgotten that it declared the others dead, so they get no rumor to
+    // refute, and can't learn of the partition that way.
     faults.restart(cluster, leader, 500);
     heal();
     fixture.run(4_000);
@@ -195,7 +198,7 @@ const balanceAlb: Scenario = {
 };
 
 const lateAnnouncement: Scenario = {
-  name: "after a failover, the leader keeps the VIP when a rival's gratuitous ARP arrives late",
+  name: "after a failover, the leader keeps the VIP if another node's gratuitous ARP comes late",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 3, groups: 1, elector });
     const { cluster } = fixture;
@@ -234,6 +237,7 @@ const manyAddresses: Scenario = {
   },
 };
 
+/** Each event on each kind of network, and some more scenarios with real-world networks. */
 export const realNetworkScenarios: readonly Scenario[] = [
   ...matrix,
   ...takenOnce,

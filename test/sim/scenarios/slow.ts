@@ -1,4 +1,4 @@
-/** Speakers that stall, or have too little CPU time. */
+/** Scenarios with speakers that stall, or have too little CPU time. */
 
 import { strict as assert } from "node:assert";
 import { macOf } from "../events.ts";
@@ -23,7 +23,10 @@ const starved: Scenario = {
   },
 };
 
-/** Overloaded speakers miss the checkers' deadlines, so this only expects the moves to end. */
+/**
+ * Creates a scenario in which all speakers are slower by the factor `slowdown`. They miss the
+ * checkers' deadlines, so it only expects that the VIPs stop moving, and have one leader each.
+ */
 function overloaded(name: string, slowdown: number, { peersLagMs = 0, loss = 0 }): Scenario {
   return {
     name,
@@ -92,7 +95,7 @@ const slowFirst: Scenario = {
 };
 
 const lastNodeStalls: Scenario = {
-  name: "a stall of the only survivor delays a failover by no more than its own length",
+  name: "a stall of the last running node delays a failover by no more than its own length",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 2, elector });
     faults.powerOffForGood(fixture.cluster, 0);
@@ -130,6 +133,7 @@ const pausedOfTwo: Scenario = {
   },
 };
 
+/** The scenarios with overloaded or paused speakers. */
 export const slowScenarios: readonly Scenario[] = [
   starved,
   overloaded("overloaded speakers settle, even with packet loss", 180, { loss: 0.2 }),

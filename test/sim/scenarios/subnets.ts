@@ -1,4 +1,4 @@
-/** Nodes lose and gain addresses, while their interfaces still carry the VIPs' traffic. */
+/** Scenarios in which nodes lose and gain addresses, while their interfaces still carry traffic. */
 
 import { strict as assert } from "node:assert";
 import { NEW_VIP_MS } from "../../../speaker/election/timing.ts";
@@ -9,16 +9,19 @@ import { groupRows } from "../random-values.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 
 interface SecondNetwork {
-  /** The interfaces that the user names. */
+  /** The interfaces that the VIPs' L2Advertisement names. */
   readonly interfaces?: string[];
   readonly isSilent?: boolean;
   /** The nodes whose second interface has a link. */
   readonly members?: readonly NodeId[];
-  /** The nodes that have no address on that interface. */
+  /** The nodes that have no address on their second interface. */
   readonly unnumbered?: readonly NodeId[];
 }
 
-/** Six VIPs with this prefix, past their first minute, on nodes with a second interface. */
+/**
+ * Starts three nodes with a second interface, and six VIPs whose addresses begin with `prefix`. It
+ * runs them for over a minute, because a VIP may still move to its first node in rank until then.
+ */
 export function withTwoInterfaces(
   [seed, elector]: Parameters<Scenario["run"]>,
   prefix: string,
@@ -44,7 +47,7 @@ function setAddress({ cluster }: Fixture, node: NodeId, hasAddress: boolean): vo
   cluster.node(node).changeInterfaces((each) => (each.hasSecondAddress = hasAddress), cluster.now);
 }
 
-/** The node, which leads VIPs now, hands all of them over in this span of time. */
+/** Expects that the node keeps all of its VIPs for `fromMs`, and has none left after `toMs`. */
 function expectYields(fixture: Fixture, node: NodeId, [fromMs, toMs]: [number, number]): void {
   const led = fixture.led(node);
   assert.notDeepEqual(led, []);
@@ -125,7 +128,7 @@ const preferredOutside: Scenario = {
 };
 
 const silentLeader: Scenario = {
-  name: "a leader without the API server isn't overruled while it lacks its address for 3 s",
+  name: "a leader without the API server isn't preempted while it lacks its address for 3 s",
   run(...run) {
     const fixture = withTwoInterfaces(run, SECOND.prefix);
     const [leader, begin] = [fixture.anyLeader(), fixture.cluster.now];
@@ -163,7 +166,7 @@ const restlessNode: Scenario = {
         other.changeInterfaces((each) => each.addAddresses([`172.31.0.${index}`]), now);
       });
     }
-    // The wait of the other node ends first, and must not end the leader's.
+    // The delay for the other node's changes ends first. That must not end the leader's delay.
     fixture.run(25_000);
     setAddress(fixture, leader, false);
     expectYields(fixture, leader, [59_000, 61_500]);
@@ -226,6 +229,7 @@ const rebootIntoSubnet: Scenario = {
   },
 };
 
+/** The scenarios in which nodes enter or leave the subnet of the VIPs. */
 export const subnetScenarios: readonly Scenario[] = [
   briefLoss,
   ...dualStack,

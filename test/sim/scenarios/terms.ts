@@ -1,11 +1,14 @@
-/** Terms, partitions, and flapping links: which claim wins when two sides are connected again? */
+/**
+ * Scenarios in which two nodes have claimed a VIP during a partition, a pause, or a link flap. They
+ * check which claim wins when the nodes are connected again.
+ */
 
 import { strict as assert } from "node:assert";
 import * as faults from "../faults.ts";
 import { describeMove, type Scenario, Fixture } from "./fixture.ts";
 
 const fullRestart: Scenario = {
-  name: "terms continue after a full restart, and a forgotten survivor takes nothing",
+  name: "terms continue after a full restart, and a partitioned old leader takes nothing",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 5, elector });
     const oldLeader = fixture.anyLeader();
@@ -14,7 +17,7 @@ const fullRestart: Scenario = {
     for (const { id } of fixture.cluster.nodes) {
       if (id !== oldLeader) faults.restart(fixture.cluster, id, 500);
     }
-    // In the first minute, leaders share with speakers that start.
+    // Waits out the first minute, in which leaders hand VIPs to speakers that have just started.
     fixture.run(64_000);
     const before = fixture
       .addresses()
@@ -53,7 +56,7 @@ const partition: Scenario = {
       [0, 1, 2, 3, 4, gateway],
       [5, 6, 7, 8, 9, client],
     );
-    // Longer than memberlist sends gossip to failed members.
+    // The partition lasts longer than memberlist would keep sending gossip to dead members.
     fixture.run(40_000);
     assert.ok(
       fixture.addresses().every((address) => fixture.leaders(address).length === 2),
@@ -92,6 +95,7 @@ const flap: Scenario = {
   },
 };
 
+/** A leader loses the other nodes for 4 s, but still reaches the gateway and the client. */
 export const partitionedWithGateway: Scenario = {
   name: "a partitioned node that reaches its gateway serves its side, and yields afterwards",
   run(seed, elector) {
@@ -134,7 +138,7 @@ const daysApart: Scenario = {
 };
 
 const twoMembers: Scenario = {
-  name: "if one of two members is cut off, the other one has all VIPs afterwards",
+  name: "if one of two members is partitioned, the other one has all VIPs afterwards",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 2, elector });
     const { client, gateway } = fixture.cluster;
@@ -148,6 +152,7 @@ const twoMembers: Scenario = {
   },
 };
 
+/** The scenarios in which terms decide between two claims for a VIP. */
 export const termScenarios: readonly Scenario[] = [
   fullRestart,
   clocksBehind,
