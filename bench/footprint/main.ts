@@ -21,7 +21,10 @@ import { type Product, products } from "./products.ts";
 const SETTLE_MS = numberOption("settle-seconds", 50) * 1000;
 /** The CPU time is measured again after this time, because the first minutes can cost more. */
 const LASTING_MS = 15 * 60_000;
-/** The measurement lasts for whole periods of all probes. Memory is read after each step. */
+/**
+ * Time between two readings of the memory. All steps together last for a whole number of periods of
+ * every liveness and readiness probe.
+ */
 const STEP_MS = 10_000;
 const STEPS = 9;
 const DAY_MS = 86_400_000;
@@ -60,7 +63,7 @@ async function start(product: Product, index: number): Promise<Installation> {
     "system:serviceaccounts:metallb-system",
   ]);
   const lab = await Lab.up({
-    name: `bench-footprint-${index}`,
+    name: `bench${process.pid % 1000}-footprint-${index}`,
     apiServerArgs: audit.apiServerArgs,
   });
   labs.push(lab);
@@ -90,7 +93,7 @@ async function measure({ product, lab, audit }: Installation): Promise<void> {
 
   const idleShare = (machine.idle - machineBefore.idle) / (machine.all - machineBefore.all);
   print(CPU, millicoresOf({ first, last, tookMs }));
-  // On a busy machine, the same work takes more CPU time.
+  // Print how idle the machine was, because on a busy one, the same work takes more CPU time.
   console.log(`${product.name}: the machine was ${Math.round(idleShare * 100)}% idle`);
 
   // A watch lasts longer than the measurement, so its timeout says how often it's renewed.
@@ -145,7 +148,7 @@ function sum(nodes: readonly NodeUsage[], quantity: "pss" | "anonymous" | "cpuSe
   return nodes.reduce((total, node) => total + node[quantity], 0);
 }
 
-/** The times of all cores since the machine started (milliseconds). */
+/** The idle time and the total time of all cores since the machine started (milliseconds). */
 function machineTimes(): { idle: number; all: number } {
   const times = cpus().map((core) => core.times);
   return {
