@@ -11,7 +11,7 @@ import { describeOnTestbed } from "./fixture/describe-on-testbed.ts";
 import { expectRecovered, runSituation, type Situation } from "./situation.ts";
 import { NODES, SITUATIONS } from "./situations.ts";
 
-/** The time that Herald gets to serve the client again: twice its longest wait, the restart timeout. */
+/** Time for Herald to serve the client again: twice its longest wait, the restart timeout. */
 const BUDGET_MS = 40_000;
 /**
  * The layer 2 situations that `make test-e2e` leaves out, because the tests in test/lab/leadership/

@@ -10,9 +10,8 @@ export interface CutRule {
   /**
    * Which of the client's open connections may break. The default is `none`.
    *
-   * - `busiest node` and `through` allow those that use these nodes when the fault starts. With BGP,
-   *   that allows all, because a router that loses a next hop also moves the connections of the
-   *   others.
+   * - `busiest node` and `through` allow those on these nodes when the fault starts. With BGP, that
+   *   allows all, because a router that loses a next hop also moves the connections of the others.
    * - `a fifth` is for a reset of all BGP sessions. They return some milliseconds apart, and a
    *   connection that sends meanwhile can reach another node. In 50 runs on a busy machine, at most
    *   7 of 60 broke. If the router rehashes all connections, about 40 do.
