@@ -5,7 +5,7 @@ import { ActivePeriod } from "./active-period.ts";
 import { DelayingClient } from "./scenarios/delaying-client-fake.ts";
 import { NAMESPACE, World } from "./scenarios/world-fake.ts";
 
-/** A term of one process, whose metrics are the world's. */
+/** Creates an ActivePeriod that uses the metrics of `world`, as all periods of one process do. */
 function newPeriod(world: World, close = (): void => {}): ActivePeriod {
   return new ActivePeriod({
     client: Object.assign(new DelayingClient(world.client), { close }),
@@ -48,7 +48,7 @@ test("a replica that lost the Lease does nothing, and later starts afresh", asyn
   expect([world.ip("waits"), await inUse()]).toEqual(["10.0.0.3", "3"]);
 });
 
-test("a term that ends before it starts reads nothing", async () => {
+test("an active period that ends before it starts reads nothing", async () => {
   const world = new World();
   const activePeriod = newPeriod(world);
   activePeriod.abort();

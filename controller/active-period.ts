@@ -1,21 +1,22 @@
 /**
- * The work that needs the Lease. Each term starts from nothing, as a new process does, because
- * another replica may have written in between. The webhooks and the marking of pods need no Lease,
- * and aren't part of a term.
+ * The work that needs the Lease, and that only the active replica does. Each time a replica becomes
+ * active, it starts with empty caches, as a new process does, because another replica may have
+ * written in between. The webhooks and the handling of down nodes need no Lease, and aren't here.
  */
 import type { KubeClient } from "../lib/kube/client.ts";
 import { Controller, type ControllerOptions } from "./assignment/controller.ts";
 import { Layer2Addresses } from "./installation/layer2-addresses.ts";
 import { AnnouncedReporter } from "./status/announced-reporter.ts";
 
+/** The dependencies and settings of an `ActivePeriod`. */
 export interface ActivePeriodOptions extends ControllerOptions {
-  /** A client that nothing else uses. The term closes it. */
+  /** A client that nothing else uses, because `abort` closes it. */
   readonly client: KubeClient & { close(): void };
   /** The IP ranges of the Helm value with this name, if it's set. */
   readonly layer2Addresses?: readonly string[] | undefined;
 }
 
-/** The time from acquiring the Lease to losing or releasing it. */
+/** Runs the active replica's reconcilers, from acquiring the Lease to losing or releasing it. */
 export class ActivePeriod {
   readonly #client: ActivePeriodOptions["client"];
   readonly #controller: Controller;
@@ -42,7 +43,7 @@ export class ActivePeriod {
     });
   }
 
-  /** Reads the cluster, and starts to write. Does nothing if the term has ended. Call it once. */
+  /** Reads the cluster, and starts to write, unless the period has ended. Call it once. */
   async start(): Promise<void> {
     await this.#controller.lead();
     await Promise.all([this.#reporter.start(), this.#layer2Addresses?.start()]);
@@ -58,8 +59,8 @@ export class ActivePeriod {
   }
 
   /**
-   * Fences the term, as the end of the process would: its connections close, and it sends no other
-   * request, not even one that is queued or being retried.
+   * Stops at once, as the end of the process would (fencing): the client's connections close, and
+   * it sends no further request, not even one that is queued or being retried.
    */
   abort(): void {
     void this.finish();

@@ -11,7 +11,7 @@ const string = { kind: "string" } as const;
 /** Port of the webhooks, as in MetalLB. It isn't configurable. */
 export const WEBHOOK_PORT = 9443;
 
-/** The flags, by name. */
+/** The definitions of the controller's command-line flags, by name. */
 export const controllerFlags = defineFlags({
   namespace: {
     ...string,

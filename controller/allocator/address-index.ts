@@ -1,7 +1,10 @@
-/** The addresses of each user, and the users of each address. */
+/** A two-way index between IP addresses and the Services or Nodes with them. */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 
-/** A user is a Service ("namespace/name"), or a Node (its name, which has no slash). */
+/**
+ * The addresses of each user, and the users of each address. A user is a Service
+ * ("namespace/name"), or a Node (its name, which has no slash).
+ */
 export class AddressIndex {
   readonly #byUser = new Map<string, readonly IpAddress[]>();
   readonly #byAddress = new Map<string, Set<string>>();
@@ -34,6 +37,7 @@ export class AddressIndex {
     return this.#byAddress.has(formatIpAddress(address));
   }
 
+  /** All addresses that have at least one user. */
   list(): IteratorObject<IpAddress> {
     return this.#byAddress.keys().map(parseIpAddress);
   }

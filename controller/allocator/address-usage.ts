@@ -1,11 +1,15 @@
-/** Which Services are on each address. Keeps the counters of the pools up to date. */
+/**
+ * Tracks for each address which Services have it, or are still releasing it. It also keeps the
+ * pools' counts of addresses in use up to date.
+ */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { PoolSet } from "./pool-set.ts";
 import { ServicesOnAddress, type SharingConflict, type SharingConfig } from "./sharing.ts";
 
+/** The Services on each address that is in use, with an index by sharing key. */
 export class AddressUsage {
   #pools = new PoolSet(new Map());
-  /** By address. To save memory, a Service that doesn't share is stored as its name. */
+  /** The Services on each address. To save memory, an unshared one has only a Service's name. */
   readonly #byAddress = new Map<string, string | ServicesOnAddress>();
   /** The shared addresses, by sharing key and then by their text. */
   readonly #shared = new Map<string, Map<string, IpAddress>>();
@@ -37,15 +41,16 @@ export class AddressUsage {
     return services;
   }
 
-  /** The addresses that are shared with the key of these terms. */
+  /** The addresses of the Services that have the same sharing key as `sharing`. */
   sharedWith(sharing: SharingConfig | undefined): IpAddress[] {
     const shared = sharing === undefined ? undefined : this.#shared.get(sharing.key);
     return shared === undefined ? [] : [...shared.values()];
   }
 
   /**
-   * Why the Service can't share the address with the Services on it. With "stay", the Service holds
-   * the address already, so Services that are leaving the address don't count.
+   * Why the Service can't share the address with the Services on it, or undefined if it can. The
+   * mode is "join" for a Service that wants the address, and "stay" for one that has it already. A
+   * Service that is still releasing the address blocks only "join".
    */
   conflict(
     address: IpAddress,
@@ -59,12 +64,14 @@ export class AddressUsage {
     if (conflict !== undefined || mode === "stay" || services.isAllocatedTo(service)) {
       return conflict;
     }
-    // Automatic assignment never mixes backends, but a Service stays if another one asks for it.
+    // Automatic assignment never puts Services whose traffic goes to different nodes on one
+    // address. That rule doesn't remove a Service if a different one joins it by requesting the
+    // address.
     const mixes = sharing?.isRequested === false && services.hasOtherBackend(sharing.backend);
     return mixes ? { kind: "backend" } : undefined;
   }
 
-  /** Changes the Services on the address. */
+  /** Lets `edit` modify the Services on the address, and then updates the indexes and counts. */
   change(address: IpAddress, edit: (services: ServicesOnAddress) => void): void {
     const text = formatIpAddress(address);
     const services = this.on(address);

@@ -3,28 +3,35 @@ import type { Pool } from "../../lib/config/config.ts";
 import { type IpAddress, type IpFamily, sameAddresses } from "../../lib/net/ip-address.ts";
 import { sameSharing, type SharingConfig } from "./sharing.ts";
 
-/** The constraints on the addresses of a Service. */
+/**
+ * The constraints that any address of a Service must meet, whether the Service has the address
+ * already or gets it now.
+ */
 export interface AddressConstraints {
   /** `namespace/name` of the Service. */
   readonly service: string;
-  /** One family, or both, the primary one first. */
+  /** The Service's IP families: one, or both with the primary one first. */
   readonly families: readonly IpFamily[];
-  /** For two families: whether one address is acceptable (PreferDualStack). */
+  /** Whether the ipFamilyPolicy is PreferDualStack, so that an address of one family is enough. */
   readonly preferDualStack: boolean;
-  /** Absent if the Service has no sharing key. */
+  /** How the Service shares its addresses with others. Absent if it has no sharing key. */
   readonly sharing?: SharingConfig;
   /** Whether the pool's serviceAllocation includes this Service. */
   readonly admits: (pool: Pool) => boolean;
 }
 
+/** What a Service asks of the allocator: its constraints, and any addresses or pool it names. */
 export interface AllocationRequest extends AddressConstraints {
-  /** The requested addresses: none, or one for each family. */
+  /** The specific addresses that the Service requests: at most one for each family. */
   readonly addresses: readonly IpAddress[];
-  /** The requested pool. */
+  /** The name of the pool that the Service requests, if it requests one. */
   readonly pool?: string | undefined;
 }
 
-/** A request that can't be read has no `addresses`. Its Service only keeps what it has. */
+/**
+ * As much of a Service's request as Herald could parse. If the requested IPs are malformed,
+ * `addresses` is absent: the Service then keeps its current addresses, but gets no new ones.
+ */
 export type KnownRequest = AddressConstraints & Partial<AllocationRequest>;
 
 /** Why a request was refused. Each is a reason of the condition `metallb.io/AddressAssigned`. */
@@ -41,52 +48,71 @@ export type RefusalReason =
   | "SharingConflict"
   | "FamilyMismatch";
 
+/** The allocator's answer to a request that it can't grant. */
 export interface Refusal {
   readonly reason: RefusalReason;
-  /** For the user. */
+  /** Sentences for the user that say what is in the way, and what to do about it. */
   readonly message: string;
 }
 
-/** What a Service holds. */
+/** The IP addresses that are allocated to a Service, and the pool that they come from. */
 export interface Allocation {
   /** One or two addresses, in the order of the Service's status. */
   readonly addresses: readonly IpAddress[];
   readonly pool: string;
-  /** The terms on which the Service shares its addresses. Undefined: it doesn't share them. */
+  /** How the Service shares its addresses with others. Undefined if it has no sharing key. */
   readonly sharing: SharingConfig | undefined;
 }
 
-/** What a Service holds from now on. */
+/** The new allocation of a Service. If `allocation` is undefined, the Service gets no address. */
 export interface AllocationChange {
   readonly service: string;
   readonly allocation?: Allocation | undefined;
-  /** The other Service of a swap. */
+  /** If two Services swap their addresses, the change of the other one. Both apply together. */
   readonly partner?: AllocationChange;
 }
 
+/** The allocator's result for one Service. It takes effect when it's committed. */
 export interface Decision extends AllocationChange {
   /** Why the Service doesn't get what it requests. */
   readonly refusal?: Refusal;
-  /** Only the grace period lets the Service keep its addresses. "losing": one goes at its end. */
+  /**
+   * Set if the allocation no longer matches the pools or the request, and stays only because the
+   * grace period is running. That period gives the user time to finish a change of several objects.
+   *
+   * - "losing": the Service loses an address when the period ends, as when no pool has it anymore.
+   * - "invalid": the Service can keep its addresses, but they aren't what it requests, as when they
+   *   aren't in the requested pool.
+   */
   readonly grace?: "losing" | "invalid";
   /**
-   * The status has an address that may not be shared with another namespace. Such a Service can
-   * receive the other namespace's traffic, so nothing that its owner does may delay the removal.
+   * Whether the Service's status has an address that is allocated to a Service of another
+   * namespace, and that the two may not share. The Service could receive the other namespace's
+   * traffic, so it loses the address at once, and nothing that its owner does may delay that.
    */
   readonly hasCrossNamespaceConflict?: boolean;
 }
 
-/** The addresses that a Service or a Node has to do with, besides those that it holds. */
+/** The addresses that appear in a Service or Node, whether or not they are allocated to it. */
 export interface ObservedAddresses {
-  /** Automatic assignment takes them late, so that others don't get them by chance. */
+  /**
+   * The addresses that the Service requests. Automatic assignment gives them to other Services only
+   * if the pool has no other free address, so that no Service gets one by chance.
+   */
   readonly requested?: readonly IpAddress[];
-  /** In use although Herald didn't assign them. Automatic assignment takes them last. */
+  /**
+   * Addresses in use that Herald didn't assign: a Node's own, `spec.externalIPs`, and those from
+   * another load balancer. Automatic assignment takes them only after all other free addresses.
+   */
   readonly elsewhere?: readonly IpAddress[];
-  /** They count as given up, so no other Service gets them before `free`, even from a new pool. */
+  /**
+   * The addresses in the Service's status. Any that aren't allocated to the Service count as being
+   * released: no other Service gets them until they have left the status, even from a new pool.
+   */
   readonly inStatus?: readonly IpAddress[];
 }
 
-/** Whether both have the same addresses and ports, whatever the pool is called. */
+/** Whether two allocations have the same addresses and sharing config. The pool is ignored. */
 export function isSameUse(a: Allocation | undefined, b: Allocation | undefined): boolean {
   return (
     sameAddresses(a?.addresses ?? [], b?.addresses ?? []) && sameSharing(a?.sharing, b?.sharing)
@@ -102,7 +128,7 @@ export interface AdoptOptions {
   readonly mayConflict?: boolean;
 }
 
-/** Whether the pool's spec has the IP families that the request needs. */
+/** Whether the pool's spec has the IP families that the request needs, free or not. */
 export function hasFamilies(
   pool: Pool,
   { families, preferDualStack }: AddressConstraints,

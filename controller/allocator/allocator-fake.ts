@@ -2,7 +2,7 @@
 import type { AllocationRequest, Allocation, AddressConstraints, Refusal } from "./allocation.ts";
 import type { Allocator } from "./allocator.ts";
 
-/** Decides, and commits the result unless the request is refused. */
+/** Asks the allocator for addresses, and commits its decision unless the request is refused. */
 export function allocate(allocator: Allocator, request: AllocationRequest): Allocation | Refusal {
   const decision = allocator.decide(request);
   if (decision.refusal === undefined) allocator.commit(decision);
@@ -11,7 +11,10 @@ export function allocate(allocator: Allocator, request: AllocationRequest): Allo
   return result;
 }
 
-/** The Service only keeps what it may, as if its request couldn't be read. */
+/**
+ * Lets a Service keep those of its addresses that are still valid, and gives it no new ones. The
+ * controller does this for a Service whose requested IPs are malformed.
+ */
 export function keep(
   allocator: Allocator,
   request: AddressConstraints & Partial<AllocationRequest>,

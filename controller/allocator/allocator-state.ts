@@ -8,16 +8,20 @@ import { AvoidedAddresses } from "./avoided.ts";
 import type { PoolRange } from "./pool-range.ts";
 import { PoolSet } from "./pool-set.ts";
 
-/** Only `Allocator` changes it. */
+/**
+ * The pools, the allocations, and all other known uses of addresses. Only `Allocator` changes this
+ * state. The code that decides on a request only reads it.
+ */
 export class AllocatorState {
   pools = new PoolSet(new Map());
-  /** By Service. */
+  /** The allocation of each Service that has addresses, by "namespace/name". */
   readonly allocations = new Map<string, Allocation>();
   /** The Services whose addresses are no longer in any pool. They will need new ones. */
   readonly servicesWithoutPool = new Set<string>();
   readonly usage: AddressUsage;
-  /** `requested` and `elsewhere` of `ObservedAddresses`. */
+  /** The addresses that Services request, but that aren't allocated to them. */
   readonly requested = new AddressIndex();
+  /** The addresses of Nodes, of `spec.externalIPs`, and of the Services of other load balancers. */
   readonly usedElsewhere = new AddressIndex();
   readonly avoided = new AvoidedAddresses();
 
@@ -33,7 +37,7 @@ export class AllocatorState {
     ).length;
   }
 
-  /** A Service or Node that uses the address, other than `service` and the address's holders. */
+  /** A Node, or a Service other than `service`, that uses the address without an allocation. */
   otherUserOf(address: IpAddress, service: string): string | undefined {
     return this.usedElsewhere
       .usersOf(address)
@@ -43,7 +47,7 @@ export class AllocatorState {
   /**
    * The lowest address that no other Service uses or requests, from the first range that has one.
    * If there is none, the result is an address that another Service only requests, and as a last
-   * resort one that is used elsewhere. An avoided address is never returned.
+   * resort one in `usedElsewhere`. An address with an ARP or NDP conflict is never returned.
    */
   firstFree(ranges: readonly PoolRange[], service: string): IpAddress | undefined {
     const { usage, requested, usedElsewhere, avoided } = this;

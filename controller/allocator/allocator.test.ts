@@ -161,7 +161,7 @@ describe("requests", () => {
     expect(allocator.servicesOn(parseIpAddress("10.0.0.1")).names()).toEqual([]);
   });
 
-  test("reserves a replaced address for its holder until it is settled", () => {
+  test("reserves a replaced address for its owner until it is freed", () => {
     const allocator = withPools(...pools);
     allocate(allocator, request("a"));
     allocate(allocator, request("a", { addresses: ["10.0.0.5"] }));
@@ -177,7 +177,7 @@ describe("requests", () => {
 });
 
 describe("new pools", () => {
-  test("leave the holders what they have, until they are asked to keep only what they may", () => {
+  test("leave the allocations unchanged until the next decision about each Service", () => {
     const allocator = withPools(pool("old", ["10.0.0.1-10.0.0.4"]));
     for (const name of ["a", "b", "c"]) allocate(allocator, request(name));
     allocator.setPools(poolMap([pool("new", ["10.0.0.1-10.0.0.2"])]));
@@ -227,7 +227,7 @@ describe("wide ranges", () => {
       (distance) => range.first + distance,
     );
 
-    test(`each address of ${name} has its own holder, and is free again after its release`, () => {
+    test(`each address of ${name} has its own owner, and is free again after its release`, () => {
       const allocator = withPools({ ...pool("p", []), ranges: [range] });
       const requestFor = (value: bigint, service: string): AllocationRequest => ({
         ...request(service, { families: ["IPv6"] }),
@@ -276,7 +276,7 @@ describe("wide ranges", () => {
   }
 });
 
-/** The same rules in the simplest form: it tries every address. */
+/** A reference model with the allocator's rules in the simplest form: it tries every IP. */
 class Model {
   allocated = new Map<string, string>();
   pools: { name: string; addresses: string[] }[];
@@ -334,8 +334,8 @@ function buggy(octet: number): boolean {
 }
 
 /**
- * The same layout for both: a pool is a list of spans in 10.0.0.0/16 from .250 on, so that spans
- * cross .255 and .0.
+ * Pools for both the allocator and the model: a pool is a list of spans in 10.0.0.0/16 from .250
+ * on, so that spans cross .255 and .0.
  */
 function poolsOf(
   layout: Layout,
@@ -432,7 +432,7 @@ const operations = fc.oneof(
 );
 
 describe("against a model that walks every address", () => {
-  test("the same operations give the same answers, holders and counts", () => {
+  test("the same operations give the same answers, owners and counts", () => {
     fc.assert(
       fc.property(
         layouts,

@@ -123,7 +123,7 @@ describe("on an address that a and b share", () => {
   });
 });
 
-test("a refusal says that the holder has no sharing key", () => {
+test("a refusal says that the owner has no sharing key", () => {
   const allocator = withPool(`${IP}/32`);
   outcome(allocator, "a");
   expect(outcome(allocator, "b", { addresses, ...onPorts() })).toContain("without a sharing key");

@@ -6,6 +6,7 @@ import type { Pool } from "../../lib/config/config.ts";
 import { invariant } from "../../lib/invariant.ts";
 import type { IpAddress, IpFamily, IpRange } from "../../lib/net/ip-address.ts";
 
+/** One entry of a pool's `spec.addresses`, with the state to find its lowest free address. */
 export class PoolRange {
   readonly pool: Pool;
   readonly family: IpFamily;

@@ -7,19 +7,20 @@ import { PoolRange } from "./pool-range.ts";
 /** Largest count that a status field can carry (int64). */
 export const MAX_COUNT = 2n ** 63n - 1n;
 
-/** Addresses of one pool and family. `total` and `available` are at most 2^63-1. */
+/** The numbers of addresses of one pool and IP family. None is higher than 2^63-1. */
 export interface AddressCount {
   readonly total: bigint;
   readonly inUse: bigint;
   readonly available: bigint;
 }
 
+/** The configured address pools, with their ranges and the number of addresses in use. */
 export class PoolSet {
-  /** Sorted by name. */
+  /** The pools by name, in alphabetical order. */
   readonly byName: ReadonlyMap<string, Pool>;
   /**
-   * In the order of the specs. The ranges of different pools never overlap, which lib/config/
-   * checks.
+   * The ranges of all pools, in the order of their specs. The ranges of different pools never
+   * overlap, which lib/config/ checks.
    */
   readonly #ranges: readonly PoolRange[];
 
@@ -36,8 +37,8 @@ export class PoolSet {
   }
 
   /**
-   * The pool that has all these addresses, or undefined. An invalid pool still counts as having the
-   * addresses that a Service has `held` from it.
+   * The pool that contains all these addresses, or undefined. A pool whose spec has an error still
+   * counts as containing the addresses of `allocation`, if that was made from this pool.
    */
   poolOfAll(addresses: readonly IpAddress[], allocation?: Allocation): Pool | undefined {
     const [first, ...others] = addresses.map((address) => this.rangeOf(address)?.pool);
@@ -54,7 +55,10 @@ export class PoolSet {
     return this.#ranges.filter((range) => range.pool.name === pool && range.family === family);
   }
 
-  /** The pools with autoAssign, in two groups: those with a serviceAllocation, then the others. */
+  /**
+   * The pools with autoAssign that admit a Service, in the order in which it tries them. The first
+   * group has those with a serviceAllocation, by priority. The second group has the rest, by name.
+   */
   automatic(admits: (pool: Pool) => boolean): readonly (readonly Pool[])[] {
     const pools = [...this.byName.values()].filter((pool) => pool.autoAssign && admits(pool));
     // The sort is stable: pools with the same priority stay in the order of their names.
@@ -64,7 +68,7 @@ export class PoolSet {
     return [restricted, pools.filter(({ serviceAllocation }) => serviceAllocation === undefined)];
   }
 
-  /** All numbers are zero if there is no such pool. */
+  /** Counts the pool's addresses of one family. All numbers are zero if there is no such pool. */
   count(pool: string, family: IpFamily): AddressCount {
     const ranges = this.rangesIn(pool, family);
     const usable = ranges.reduce((sum, range) => sum + range.usable, 0n);
@@ -74,7 +78,7 @@ export class PoolSet {
   }
 }
 
-/** Lower numbers come first. In the spec, 0 means no priority, so such a pool comes last. */
+/** The sort key of a pool: its priority, the lowest first. 0 means no priority, and comes last. */
 function priorityOf({ serviceAllocation }: Pool): number {
   const priority = serviceAllocation?.priority ?? 0;
   return priority === 0 ? Number.MAX_SAFE_INTEGER : priority;

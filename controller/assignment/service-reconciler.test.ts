@@ -47,7 +47,7 @@ describe("a controller that starts", () => {
     ["as old, with a later name", 1, "a"],
     ["newer", 2, "a"],
   ])(
-    "gives a contested address to one Service, if the second is %s",
+    "gives an address in two statuses to one Service, if the second is %s",
     async (_, created, winner) => {
       for (const status of [{}, { ingress: [IP] }]) {
         const world = oneAddress();
@@ -214,7 +214,7 @@ test("a Service stops reporting a conflict soon after the other one has given wa
   expect(world.condition("a")).toBe("True Assigned");
 });
 
-test("constant edits of one Service don't hold up the request of another", async () => {
+test("constant edits of one Service don't delay the request of another", async () => {
   const world = oneAddress("a", "b");
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   await world.lead();
@@ -233,7 +233,7 @@ describe("a released address", () => {
   test.each<[string, (world: World, name: string) => void]>([
     ["is deleted", (world, name) => world.drop(name)],
     ["gets another type", toClusterIp],
-  ])("goes to the next in line at once, past a Service that %s", async (_, leave) => {
+  ])("goes to the next waiting Service at once, past a Service that %s", async (_, leave) => {
     const world = oneAddress("a", "b", "c");
     await world.lead();
     leave(world, "b");
@@ -337,7 +337,7 @@ test("the log has each configuration, its errors, and each assignment once", asy
   ]);
 });
 
-test("less urgent work waits while many Services wait for their turn", async () => {
+test("less urgent work waits while many Services are queued", async () => {
   const world = oneAddress(...Array.from({ length: 40 }, (_, index) => `s${index}`));
   const client = new DelayingClient(world.client);
   client.delay("change");
@@ -443,7 +443,7 @@ describe("a new Service", () => {
     }
   });
 
-  test("isn't held up by waiting ones that can't take what is free", async () => {
+  test("isn't delayed by waiting ones that can't take what is free", async () => {
     const world = oneAddress("a");
     world.pool("p", ["10.0.0.1-10.0.0.2"]);
     world.service("b");

@@ -1,38 +1,45 @@
 /**
- * The Services that lack something that they request. After an *opening*, such as a freed IP or
- * port, each of them gets a turn in one *round*, before any other Service takes an IP or a port.
+ * Gives a freed IP or port to the Services that have been waiting for one, before any other Service
+ * can take it. For this, it runs a *pass*: it lets each waiting Service try again, in order.
  *
- * A Service that can't use the opening takes nothing, and a round sends no request. Others wait at
- * most for the running round and the next one, so a tenant can't block them.
+ * A Service that can't use what was freed takes nothing, and a pass sends no request to the API
+ * server. Other Services wait at most for the running pass and the next one, so a tenant with many
+ * waiting Services can't block them.
  */
 import type { TimeSlicer } from "../../lib/runtime/time-slicer.ts";
 
+/** How `WaitingServices` orders and serves the Services. */
 export interface WaitingServicesOptions {
   readonly timeSlicer: TimeSlicer;
-  /** Returns the keys in serving order. */
+  /** Sorts Services ("namespace/name") into the order in which they may take addresses. */
   readonly sort: (keys: readonly string[]) => readonly string[];
-  /** Gives the Service what it can have now. */
+  /** Allocates to the Service the addresses that it can have now. */
   readonly serve: (key: string) => void;
 }
 
+/** The Services that lack an address that they request, and the passes that serve them. */
 export class WaitingServices {
+  /** The waiting Services, as "namespace/name". The caller adds and removes them. */
   readonly keys = new Set<string>();
   readonly #options: WaitingServicesOptions;
-  /** Whether there was an opening since the last round began, and a round is planned for it. */
+  /** The state of the next pass: not needed, needed, or scheduled but not yet started. */
   #nextPass: "none" | "requested" | "planned" = "none";
-  /** The last round, until it ends. */
+  /** The pass that was scheduled last, until it ends. */
   #lastPass: Promise<void> | undefined;
 
   constructor(options: WaitingServicesOptions) {
     this.#options = options;
   }
 
-  /** Call it when an IP or a port may have become available. */
+  /** Notes that an IP or a port may have become available, so the next `serve` starts a pass. */
   requestPass(): void {
     if (this.keys.size > 0 && this.#nextPass === "none") this.#nextPass = "requested";
   }
 
-  /** Resolves when all have had a turn since the last opening. Undefined if they have already. */
+  /**
+   * Schedules a pass if one was requested. Returns a promise that resolves when all scheduled
+   * passes have ended, or undefined if there are none.
+   */
   serve(): Promise<void> | undefined {
     if (this.#nextPass === "requested") {
       this.#nextPass = "planned";

@@ -1,25 +1,34 @@
 /**
- * Another program can overwrite each status that the controller writes. So a Service gets at most
- * MAX_WRITES writes in a period. While the other program keeps it at that limit, each further
- * period has one write, and the periods grow.
+ * The rate limit for the status writes of one Service. It prevents a write loop with another
+ * program that overwrites each status that the controller writes.
+ *
+ * A Service gets at most MAX_WRITES writes in a period of PERIOD_MS. If a write has had to wait,
+ * the next period allows only one write. The periods grow for as long as a write waits in each.
  */
 import { backoffMs } from "../../lib/kube/backoff.ts";
 import { MAX_REWRITE_INTERVAL_MS } from "../../lib/status/contested-services.ts";
 
+/**
+ * The maximum number of status writes of one Service in a period. With fewer, a user's quick edits
+ * would have to wait. With more, a write loop would put more load on the API server.
+ */
 export const MAX_WRITES = 10;
 const PERIOD_MS = 10_000;
 
-/** The writes of a Service in the current period. Times are monotonic milliseconds. */
+/**
+ * The state of one Service's rate limit: how many writes count in the current period, and when that
+ * period ends. Times are monotonic milliseconds.
+ */
 export interface WritePeriod {
   readonly count: number;
   readonly until: number;
-  /** Since when a write has had to wait in each period. */
+  /** The start of the current run of periods in each of which a write has had to wait. */
   readonly contestedSince?: number | undefined;
-  /** A write has had to wait in this period. */
+  /** Whether the limit has delayed a write in this period. */
   readonly hasWaited?: boolean;
 }
 
-/** The period after a write at `now`. */
+/** Counts a write at `now`, and returns the updated period, or a new one if the last has ended. */
 export function afterWrite(period: WritePeriod | undefined, now: number): WritePeriod {
   if (period !== undefined && now < period.until) return { ...period, count: period.count + 1 };
   const contestedSince = period?.hasWaited === true ? period.contestedSince : undefined;
@@ -29,7 +38,7 @@ export function afterWrite(period: WritePeriod | undefined, now: number): WriteP
   return { count: MAX_WRITES, until, contestedSince };
 }
 
-/** The period after a write has had to wait at `now`. */
+/** Records that the limit has delayed a write at `now`, and returns the updated period. */
 export function afterWait(period: WritePeriod, now: number): WritePeriod {
   return { ...period, hasWaited: true, contestedSince: period.contestedSince ?? now };
 }

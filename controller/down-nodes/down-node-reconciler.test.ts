@@ -294,7 +294,7 @@ describe("a pod on a node that is down", () => {
       status: {
         observedGeneration: observed,
         desiredNumberScheduled: 3,
-        // The API server omits a zero.
+        // The API server omits a field whose value is zero.
         ...(updated > 0 && { updatedNumberScheduled: updated }),
       },
     });
@@ -409,7 +409,7 @@ describe("a node that doesn't answer", () => {
       stop = cluster.start();
       await cluster.clock.advance(2_000);
       await stopOld();
-      // The object is deleted with the old pod, and the new one creates it again.
+      // The ConfigurationState is deleted with the old pod, and the new pod creates it again.
       cluster.client.remove(configurationStates, STATE);
       cluster.client.put(configurationStates, { metadata: STATE });
       await cluster.clock.advance(2_000);

@@ -37,6 +37,7 @@ const CONCURRENCY = 4;
 /** Delay before a write, in case another program keeps editing the object (milliseconds). */
 const WRITE_MS = 1_000;
 
+/** The dependencies of a `KubeletLeaseCheck`. */
 export interface KubeletLeaseCheckOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -55,12 +56,13 @@ interface Observation {
   isKubeletAlive: boolean;
 }
 
+/** Reads the Leases of the nodes that speakers report as down, to find kubelets that still run. */
 export class KubeletLeaseCheck {
   readonly #options: KubeletLeaseCheckOptions;
   readonly #reads: WorkQueue;
   readonly #writes: WorkQueue;
   readonly #corrections: CorrectionBackoff;
-  /** By `keyOfReport`. */
+  /** What the node's Lease has shown since each current report, by `keyOfReport`. */
   #observations = new Map<string, Observation>();
   /**
    * Watches the controller's ConfigurationState, but only while a reported node has a live kubelet.
@@ -77,6 +79,7 @@ export class KubeletLeaseCheck {
     this.#writes.run(() => this.#publish());
   }
 
+  /** The reports about nodes whose kubelet has kept renewing its Lease: those nodes are up. */
   get reportsWithLiveKubelet(): ReportId[] {
     return [...this.#observations.values()].flatMap((each) => (each.isKubeletAlive ? each.id : []));
   }
@@ -111,7 +114,11 @@ export class KubeletLeaseCheck {
     await this.#state?.stop();
   }
 
-  /** @throws KubeError */
+  /**
+   * Reads the node's Lease, and counts its renewal time for each report about that node.
+   *
+   * @throws KubeError
+   */
   async #read(node: string): Promise<WorkResult> {
     const { client } = this.#options;
     // Select the reports before the request, because the response says nothing about a silence that
@@ -165,7 +172,11 @@ export class KubeletLeaseCheck {
     return this.#toPublish.every((id) => published.has(keyOfReport(id)));
   }
 
-  /** @throws KubeError */
+  /**
+   * Writes the reports about nodes with a live kubelet to the ConfigurationState, if it lacks any.
+   *
+   * @throws KubeError
+   */
   async #publish(): Promise<WorkResult> {
     const { client, namespace } = this.#options;
     const states = this.#state?.list() ?? [];

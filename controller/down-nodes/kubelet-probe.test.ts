@@ -12,7 +12,7 @@ function nodeAt(...addresses: string[]): Node {
   };
 }
 
-/** @param delays by host: when it answers (milliseconds). Other hosts are silent. */
+/** Probes fake nodes. `delays` says when each host answers (milliseconds). The others never do. */
 async function probe(delays: Record<string, number>, suspect: Node): Promise<string> {
   const clock = new FakeClock();
   const tcpProbe: TcpProbe = ({ host }, _, onAnswer) => {

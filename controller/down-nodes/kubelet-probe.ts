@@ -23,11 +23,17 @@ const ACCEPT_MS = 3_000;
  * (milliseconds).
  */
 const ATTEMPT_MS = 100;
-/** Rounds that a suspect must miss, counted from the first round in which another node answers. */
+/**
+ * The number of attempts that a suspect must miss, counted from the first one that any node
+ * answers. With fewer, a few lost packets look like a failure. Each further one delays the result.
+ */
 const SILENT_ATTEMPTS = 3;
-/** Longest wait for an answer of any node, in rounds. */
+/** The number of attempts after which the probe gives up if no node at all has answered. */
 const FIRST_ANSWER_ATTEMPTS = 10;
-/** Errors from the other host, or from a firewall on either side. The sender is unknown. */
+/**
+ * The errors that count as an answer. They come from the probed host, or from a firewall on either
+ * side. The controller can't tell which, so it assumes that the host is up.
+ */
 const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EACCES"]);
 
 /** Calls `onAnswer` if the host accepts or refuses a connection before `signal` aborts. */
@@ -37,6 +43,7 @@ export type TcpProbe = (
   onAnswer: () => void,
 ) => void;
 
+/** The `TcpProbe` that opens real connections. */
 export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
   const connect = (onUnreachable: () => void): void => {
     const socket = createConnection({ ...target, signal });
@@ -55,7 +62,8 @@ export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
 export type Accepts = (target: Parameters<TcpProbe>[0]) => Promise<boolean>;
 
 /**
- * Also completes a TLS handshake, because a kubelet logs each connection that ends before (Go's
+ * Checks whether a kubelet accepts a TCP connection, without causing a line in its log. For that,
+ * it completes a TLS handshake, because a kubelet logs each connection that ends earlier (Go's
  * net/http: "TLS handshake error"). It sends no data, so any certificate will do.
  */
 export const acceptsQuietly: Accepts = (target) =>

@@ -6,13 +6,13 @@ import { configurationStates, leases, pods, speakerStatuses } from "../../lib/ku
 import { reportsWithLiveKubeletOf, type ReportId } from "../../lib/status/down-nodes.ts";
 import { Cluster, clusterWith, NAMESPACE, neverHeard, STATE } from "./cluster-fake.ts";
 
-/** Each letter is a node. The controller runs on b. */
+/** The state of a cluster. Each letter in a string names a node. The controller runs on node b. */
 interface Case {
   readonly nodes?: string;
   readonly silent: string;
   readonly notReady?: string;
   readonly withoutSpeaker?: string;
-  /** By default, b and c report a. */
+  /** The nodes that each speaker reports as down. By default, the speakers of b and c report a. */
   readonly reports?: Parameters<Cluster["report"]>[0];
 }
 
@@ -421,7 +421,7 @@ test("a pod that was never ready costs few requests while its node is down", asy
   const reads = cluster.client.calls.flatMap(({ verb, name }) =>
     verb === "get" ? [name?.name] : [],
   );
-  // The Lease of node a, and the pod a2.
+  // The controller reads only the Lease of node a, and the pod a2.
   expect(new Set(reads)).toEqual(new Set(["a", "a2"]));
   expect(reads.length).toBeLessThan(30);
 });

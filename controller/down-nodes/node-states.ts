@@ -18,7 +18,7 @@ export type NodeState =
   | { readonly kind: "down"; readonly whyNotDown?: never }
   | { readonly kind: "up" | "unavailable"; readonly whyNotDown?: string };
 
-/** By name of the node. */
+/** The state of each node, by the node's name. */
 export type NodeStates = ReadonlyMap<string, NodeState>;
 
 /**
@@ -81,6 +81,7 @@ export function nodesIn(states: NodeStates, ...kinds: NodeState["kind"][]): Read
   return new Set([...states].filter(([, { kind }]) => kinds.includes(kind)).map(([node]) => node));
 }
 
+/** The name of a Node. */
 export function nameOf({ metadata }: Node): string {
   return metadata.name;
 }

@@ -21,7 +21,10 @@ const GENERATED_NAME = /^(.+)-[a-z0-9]{5}$/;
 /** The name of a Deployment's ReplicaSet ends with a hash without vowels. */
 const REPLICA_SET_NAME = /-[b-df-hj-np-tv-z2-9]{8,10}$/;
 
-/** Reads each DaemonSet once, so use it for one pass only. */
+/**
+ * Checks whether the owner of a pod tolerates that the pod is marked as not ready. It caches each
+ * DaemonSet for good, so create a new instance for each pass of the reconciler.
+ */
 export class PodOwners {
   readonly #client: KubeClient;
   readonly #daemonSets = new Map<string, Promise<DaemonSet | undefined>>();

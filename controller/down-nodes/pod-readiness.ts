@@ -16,7 +16,7 @@ import { namespacedNameOf, type Pod, pods } from "../../lib/kube/objects.ts";
 import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
 import type { PodOnNode } from "./pod-selection.ts";
 
-/** The reason of the condition, and of the event. */
+/** The reason in the condition Ready of a pod that Herald marks as not ready, and in its event. */
 export const NODE_DOWN = "NodeDown";
 /**
  * The reason of the condition after Herald has marked the pod as ready again. A kubelet sets no
@@ -30,10 +30,11 @@ const READY_AGAIN = "NodeDownMarkRemoved";
  */
 const CONCURRENCY = 16;
 
+/** The fields of the condition Ready that vary when Herald marks a pod as not ready. */
 export interface NodeDownCondition {
-  /** See `nodeDownMessage`. */
+  /** The text for the user, which names the node and its speaker's process. */
   readonly message: string;
-  /** RFC 3339. */
+  /** The condition's `lastTransitionTime` (RFC 3339). */
   readonly at: string;
 }
 
@@ -71,6 +72,7 @@ export async function readPod(
   }
 }
 
+/** Whether the pod's condition Ready is True. */
 export function isReady(pod: Pod): boolean {
   return isTrue(pod, "Ready");
 }

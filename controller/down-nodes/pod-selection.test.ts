@@ -27,13 +27,13 @@ function slice(key: string, ...endpoints: string[]): EndpointSlice {
 }
 
 interface Options {
-  /** Of the Service web. */
+  /** Fields of the spec of the Service "web". */
   readonly spec?: Service["spec"];
   readonly nodesNotUp?: string;
   readonly announcers?: readonly Announcer[];
 }
 
-/** Each slice has a Service. */
+/** Selects the pods of node a from these slices. It adds a Service for each slice. */
 function select(
   slices: EndpointSlice[],
   options: Options = {},
@@ -83,7 +83,7 @@ describe("the pods to mark as not ready when node a is down", () => {
     ["only the UDP ports of DNS and QUIC", udp(53, 443), ["1"]],
     ["no cluster IP, and no host names", { clusterIP: "None" }, ["1"]],
   ])("if one of their Services has %s", (_, spec, expected) => {
-    // The port of the pods doesn't matter.
+    // Only the Service's port counts, and not the target port of its pods.
     const ports = [{ name: "dns", port: 5353, protocol: "UDP" }];
     const web = { ...slice("web", "1@a", "2@b"), ports };
     expect(markedNotReady([slice("other", "1@a", "2@b"), web], { spec })).toEqual(expected);
@@ -190,7 +190,7 @@ describe("the pods to mark as not ready when node a is down", () => {
     expect(markedNotReady(slices)).toHaveLength(MAX_PODS);
   });
 
-  test("can't be protected or crowded out by another namespace", () => {
+  test("can't be protected or displaced by another namespace", () => {
     const forged = Array.from({ length: 2 * MAX_PODS }, (_, index) => `x${index}@a`);
     const slices = [
       slice("tenant/web", "y@b", ...forged),

@@ -9,19 +9,22 @@ import {
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import type { Announcer, Workloads } from "./workloads.ts";
 
-/** Most pods of one node. A kubelet runs 110 by default, but a forged slice can name any number. */
+/**
+ * The maximum number of pods of one node that Herald handles in one pass. A kubelet runs at most
+ * 110 by default, but a forged EndpointSlice can name any number.
+ */
 export const MAX_PODS = 1_000;
 /**
- * Most pods of one namespace in one pass. Each pod costs a request, and the slices of all
- * namespaces wait for these requests. With this limit, forged endpoints cost no more than a full
- * node.
+ * The maximum number of pods of one namespace in one pass. Each pod costs a request, and the slices
+ * of all namespaces wait for these requests. With this limit, forged endpoints cost no more than a
+ * full node.
  */
 export const MAX_PODS_OF_NAMESPACE = 110;
 
-/** DNS and QUIC. Their clients recover by themselves when a flow moves to another pod. */
+/** The UDP ports of DNS and QUIC, whose clients recover when a flow moves to another pod. */
 const STATELESS_UDP_PORTS: ReadonlySet<number> = new Set([53, 443]);
 
-/** A pod as an EndpointSlice names it. Tenants can write slices, so this is only a claim. */
+/** A pod as an EndpointSlice describes it. Tenants can write slices, so the fields may be false. */
 export interface PodOnNode {
   readonly namespace: string;
   readonly name: string;
@@ -31,12 +34,14 @@ export interface PodOnNode {
   readonly isReady: boolean;
 }
 
+/** The state of the cluster that decides which pods of a down node may be marked as not ready. */
 export interface SelectionInput extends Workloads {
   /** The nodes that aren't Ready, or don't answer the controller. Their pods take no traffic. */
   readonly nodesNotUp: ReadonlySet<string>;
   readonly announcers: readonly Announcer[];
 }
 
+/** The endpoints on a down node, split by whether their pods may be marked as not ready. */
 export interface Selection {
   /** The endpoints whose pods may be marked as not ready. Ready endpoints come first. */
   readonly allowed: readonly PodOnNode[];
@@ -146,7 +151,10 @@ function endpointsOf({ endpoints }: EndpointSlice, ready: boolean): Endpoint[] {
   );
 }
 
-/** A pod is always in the namespace of the slice, whatever the reference says. */
+/**
+ * The slice's ready or not ready pods on the node. A pod counts as being in the slice's namespace,
+ * whatever its `targetRef` says, so a forged slice can't name the pods of another namespace.
+ */
 function podsOf(slice: EndpointSlice, node: string, ready: boolean): PodOnNode[] {
   return endpointsOf(slice, ready).flatMap(({ targetRef, nodeName }) => {
     const { kind, name, uid } = targetRef ?? {};
@@ -156,6 +164,7 @@ function podsOf(slice: EndpointSlice, node: string, ready: boolean): PodOnNode[]
   });
 }
 
+/** The pod's "namespace/name". */
 export function keyOfPod({ namespace, name }: PodOnNode): string {
   return `${namespace}/${name}`;
 }

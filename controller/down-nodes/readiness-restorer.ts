@@ -32,13 +32,16 @@ import type { SliceFollower } from "./slice-follower.ts";
 import type { AskSpeaker } from "./speaker-probe.ts";
 import { readAnnouncers, readWorkloads } from "./workloads.ts";
 
-/** Time between two questions to the speaker of a node that is down (milliseconds). */
+/**
+ * Time between two requests for the process ID of a down node's speaker (milliseconds). After the
+ * node's return, its pods stay out of their Services until the next request.
+ */
 const ASK_MS = 50;
 /** Time between two checks whether the kubelet has made the pods ready again (milliseconds). */
 const RECHECK_MS = 1_000;
 /**
- * How long a node is followed (milliseconds). By then, the kubelet or kube-controller-manager is
- * back at work.
+ * How long the restorer keeps checking a node (milliseconds). By then, the kubelet or
+ * kube-controller-manager is back at work, and sets the readiness of the pods.
  */
 const FOLLOW_MS = 60_000;
 /** Number of nodes that are handled at the same time. */
@@ -48,7 +51,7 @@ const CONCURRENCY = 16;
 export interface NodeToRestore {
   readonly name: string;
   readonly addresses: readonly string[];
-  /** Undefined if the speaker has no port for metrics. */
+  /** Where to ask the node's speaker for its process ID. Undefined without a metrics port. */
   readonly speaker: SpeakerProcess | undefined;
   /**
    * Whether Herald may have marked a pod as not ready that its Services now need. Such a pod is
@@ -57,6 +60,7 @@ export interface NodeToRestore {
   readonly mayHaveExemptPodNotReady: boolean;
 }
 
+/** The dependencies of a `ReadinessRestorer`. */
 export interface ReadinessRestorerOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -78,6 +82,7 @@ interface Followed extends NodeToRestore {
   hasExplained?: true;
 }
 
+/** Waits for down nodes to return, and undoes Herald's marking of their pods as not ready. */
 export class ReadinessRestorer {
   readonly #options: ReadinessRestorerOptions;
   readonly #queue: WorkQueue;
@@ -103,7 +108,11 @@ export class ReadinessRestorer {
     return this.#queue.stop();
   }
 
-  /** @throws KubeError */
+  /**
+   * Asks the node's speaker once, restores the pods that qualify, and schedules the next check.
+   *
+   * @throws KubeError
+   */
   async #reconcile(name: string): Promise<WorkResult> {
     const { clock, nodeStates } = this.#options;
     const node = this.#followed.get(name);
@@ -133,7 +142,12 @@ export class ReadinessRestorer {
     return promise;
   }
 
-  /** @throws KubeError */
+  /**
+   * Marks those pods of the node as ready again for which one of the three cases at the top of this
+   * file applies. `processId` is what the node's speaker has just answered, if it has.
+   *
+   * @throws KubeError
+   */
   async #restore(node: Followed, processId: string | undefined): Promise<WorkResult> {
     const { client, clock, slices, namespace, nodeStates, unreachable } = this.#options;
     const [{ items }, workloads, announcers] = await Promise.all([

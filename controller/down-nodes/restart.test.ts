@@ -45,7 +45,7 @@ const step = fc.tuple(
   fc.boolean(),
   fc.constantFrom(0, 100, 1_500, 1_500),
 );
-/** Node a fails between some other events. */
+/** Generates histories in which node a loses power, with random events before and after. */
 const history = fc
   .tuple(fc.array(step, { maxLength: 4 }), fc.array(step, { minLength: 2, maxLength: 8 }))
   .map(([before, after]): Step[] => [...before, ["power", "a", false, 100], ...after]);

@@ -28,12 +28,14 @@ const KUBERNETES = "endpointslice-controller.k8s.io";
  */
 const HEAD_START_MS = 100;
 
+/** The dependencies of a `SliceFollower`. */
 export interface SliceFollowerOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
+/** Copies the readiness of pods into their EndpointSlices, if kube-controller-manager hasn't. */
 export class SliceFollower {
   readonly #options: SliceFollowerOptions;
   #hasWarned = false;
@@ -43,8 +45,8 @@ export class SliceFollower {
   }
 
   /**
-   * Gives the endpoints of these pods this readiness. Returns false if another program changed a
-   * slice in the meantime.
+   * Sets the endpoints of these pods to ready or not ready, in each slice that lags behind. Returns
+   * false if another program changed a slice in the meantime.
    *
    * @throws KubeError
    */

@@ -14,7 +14,10 @@ import type { SlowRecoveryCause } from "../../lib/status/slow-recovery.ts";
 import { type Accepts, COMPARISON_NODES, targetsOf } from "./kubelet-probe.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
-/** If one of these nodes fails, the other one shows that the controller's probes get through. */
+/**
+ * How many kubelets must accept the controller's connections. With two, one node can fail, and the
+ * other still shows that the controller's probes get through.
+ */
 const NEEDED_NODES = 2;
 
 const CAUSES = {
@@ -38,6 +41,7 @@ const CAUSES = {
   },
 } as const;
 
+/** What `findSlowRecoveryCause` needs to inspect the cluster. */
 export interface SlowRecoveryCauseOptions {
   readonly client: KubeClient;
   readonly accepts: Accepts;
@@ -114,7 +118,11 @@ async function checkKubelets(
   };
 }
 
-/** @throws KubeError */
+/**
+ * Checks that the controller may patch the status of pods, and isn't exempt from its policies.
+ *
+ * @throws KubeError
+ */
 async function checkRbac(client: KubeClient): Promise<SlowRecoveryCause | undefined> {
   const may = async (resourceAttributes: Record<string, string>): Promise<boolean> => {
     const review = { metadata: { name: "" }, spec: { resourceAttributes } };

@@ -42,7 +42,7 @@ interface Setup {
   readonly withoutAddress?: readonly number[];
   readonly speakers?: readonly number[];
   readonly statuses?: readonly CustomResource[];
-  /** What RBAC allows. */
+  /** The requests that RBAC allows the controller to make. */
   readonly permissions?: readonly object[];
   readonly stored?: object;
 }

@@ -21,15 +21,20 @@ import { listOptional, listOwnPods } from "./workloads.ts";
 
 /** Time until the next check (milliseconds). */
 const INTERVAL_MS = { passed: 3_600_000, failed: 30_000 } as const;
-/** This many checks outlast the 50 seconds for which a Node stays Ready without its kubelet. */
+/**
+ * The number of failed checks in a row that cause a warning. Three span a minute, which is longer
+ * than a dead node stays Ready (50 seconds), so such a node isn't mistaken for a closed port.
+ */
 const FAILURES_TO_WARN = 3;
 
+/** The dependencies of a `SlowRecoveryCheck`. */
 export interface SlowRecoveryCheckOptions extends SlowRecoveryCauseOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
 }
 
+/** Periodically warns if this replica couldn't take a failed node's pods out of their Services. */
 export class SlowRecoveryCheck {
   readonly #options: SlowRecoveryCheckOptions;
   /** Checks that have failed in a row. */
@@ -47,7 +52,11 @@ export class SlowRecoveryCheck {
     queue.add("cluster");
   }
 
-  /** @throws KubeError */
+  /**
+   * Runs one check, reports a pass or a lasting failure, and schedules the next check.
+   *
+   * @throws KubeError
+   */
   async #check(): Promise<WorkResult> {
     const cause = await findSlowRecoveryCause(this.#options);
     const hasPassed = cause === undefined;

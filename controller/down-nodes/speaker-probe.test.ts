@@ -7,7 +7,7 @@ import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { issueCertificate } from "../../lib/server/certificates.ts";
 import { askByHttp } from "./speaker-probe.ts";
 
-/** Returns the port. */
+/** Makes the server listen on a free port of the loopback interface, and returns that port. */
 async function listen(server: Server): Promise<number> {
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -19,13 +19,14 @@ const CONNECT_MS = 150;
 const RESPONSE_MS = 2_000;
 const MAX_RESPONSE_LENGTH = 100;
 
-/** Resolves to the ID of the process that answers. Undefined if none does. Never rejects. */
+/** Asks the speaker at `host` for its process ID. Resolves to undefined if none answers. */
 export type AskSpeaker = (
   host: string,
   listener: Pick<SpeakerProcess, "port" | "scheme">,
   clock: Clock,
 ) => Promise<string | undefined>;
 
+/** The `AskSpeaker` that sends a real HTTP or HTTPS request to the speaker's metrics port. */
 export const askByHttp: AskSpeaker = (host, { port, scheme }, clock) =>
   new Promise((resolve) => {
     const request = (scheme === "HTTPS" ? https : http).get({

@@ -19,25 +19,30 @@ import {
 import { identityOf, stripFor } from "../../lib/kube/strip.ts";
 import { leaderStatus, routeStatus } from "../../lib/status/parse-statuses.ts";
 
+/** The Services and EndpointSlices of the whole cluster, reduced to the fields that are needed. */
 export interface Workloads {
   /** All Services, not only Herald's. */
   readonly services: readonly Service[];
   /**
-   * Only slices with an endpoint on one of the given nodes are complete. To save memory, the other
-   * slices lack their addresses.
+   * All EndpointSlices. To save memory, only those with an endpoint on one of the nodes given to
+   * `readWorkloads` are complete. The other slices lack their addresses.
    */
   readonly slices: readonly EndpointSlice[];
 }
 
 /** A node that attracts the external traffic of a Service now. */
 export interface Announcer {
-  /** "namespace/name". */
+  /** The Service that the node announces, as "namespace/name". */
   readonly service: string;
   readonly node: string;
   readonly protocol: "layer2" | "bgp";
 }
 
-/** @throws KubeError */
+/**
+ * Lists all Services and EndpointSlices, with full endpoints for the slices that involve `nodes`.
+ *
+ * @throws KubeError
+ */
 export async function readWorkloads(
   client: KubeClient,
   nodes: ReadonlySet<string>,
@@ -73,7 +78,7 @@ export async function readAnnouncers(client: KubeClient, namespace: string): Pro
 }
 
 /**
- * Lists a kind that older versions of MetalLB's CRDs lack.
+ * Lists a kind whose CRD may be missing, as in older versions of MetalLB. The list is empty then.
  *
  * @throws KubeError
  */

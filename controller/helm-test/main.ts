@@ -15,10 +15,10 @@ import { heraldVersion } from "../../lib/runtime/version.ts";
 import { isReady, heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { conditionOf } from "../reconcile/conditions.ts";
 
-/** New Services get this time for their first test (milliseconds). */
+/** How long to wait for Services that no node has announced yet (milliseconds). */
 const TIMEOUT_MS = 60_000;
 const POLL_MS = 1_000;
-/** The reason while an address is new. */
+/** The reason of the condition Announced until a node has announced a new address. */
 const NOT_ANNOUNCED_YET = "NotAnnouncedYet";
 
 const client = createKubeClient({

@@ -4,12 +4,13 @@ import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.t
 import { pods } from "../../lib/kube/objects.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 
+/** What `reportChartWarnings` needs to log the warnings and to record their event. */
 export interface ChartWarningsOptions {
   readonly client: KubeClient;
   readonly log: Logger;
   readonly recorder: Pick<EventRecorder, "event">;
   readonly namespace: string;
-  /** Undefined outside of a pod. */
+  /** The name of the controller's pod, which gets the event. Undefined outside of a pod. */
   readonly podName: string | undefined;
 }
 

@@ -142,7 +142,7 @@ test.each(["deletes", "restores"])("backs off while a program %s the pool", asyn
   expect(fixture.specs()[0]).toEqual({ addresses: SECOND });
 });
 
-test("does nothing if the term has ended before it starts", async () => {
+test("does nothing if it's stopped before it starts", async () => {
   const { client, clock } = new Fixture();
   const stopped = new Layer2Addresses({
     client,

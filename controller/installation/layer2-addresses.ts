@@ -2,7 +2,7 @@
  * The IPAddressPool and the L2Advertisement of the Helm value `layer2Addresses`. Helm can't create
  * them, because it refuses objects whose CRD comes in the same release.
  *
- * An annotation holds the spec that the controller last applied. The controller writes an object
+ * An annotation stores the spec that the controller last applied. The controller writes an object
  * only if it's missing, or if the value has changed. So a user's edit stays, and no other program
  * has to fight for a field. The objects have no owner, and nothing deletes them.
  */
@@ -32,6 +32,7 @@ const KEY = "layer2Addresses";
 /** Changes within this time are handled once. */
 const GATHER_MS = 1_000;
 
+/** The dependencies of `Layer2Addresses`, and the ranges from the Helm value. */
 export interface Layer2AddressesOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -51,12 +52,16 @@ interface Target {
   readonly informer: Informer<CustomResource>;
 }
 
+/** Creates and updates the pool and the L2Advertisement for the Helm value `layer2Addresses`. */
 export class Layer2Addresses {
   readonly #options: Layer2AddressesOptions;
   readonly #queue: WorkQueue;
   readonly #corrections: CorrectionBackoff;
   readonly #pool: Target;
-  /** The pool comes first, so that someone else's pool is never announced. */
+  /**
+   * The two objects, in the order of writing. The pool comes first: if someone else's pool has the
+   * same name, Herald stops there, and never announces that pool.
+   */
   readonly #targets: readonly Target[];
   /** The last warning, which isn't repeated. */
   #warning: string | undefined;
@@ -97,7 +102,7 @@ export class Layer2Addresses {
       namespace,
       type,
       fieldSelector: `metadata.name=${NAME}`,
-      // The default would drop the annotation.
+      // The informer's default transform would drop the annotation with the last applied spec.
       transform: (object) => object,
       onChange: () => this.#queue.addAfter(KEY, GATHER_MS),
     });
@@ -134,7 +139,11 @@ export class Layer2Addresses {
     return "done";
   }
 
-  /** @throws KubeError */
+  /**
+   * Creates or updates one of the two objects with server-side apply.
+   *
+   * @throws KubeError
+   */
   async #apply({ type, spec }: Target, stored: CustomResource | undefined): Promise<void> {
     const { client, log, namespace } = this.#options;
     const name = { namespace, name: NAME };
@@ -144,7 +153,8 @@ export class Layer2Addresses {
       resourceVersion: stored?.metadata.resourceVersion,
     };
     const object = { apiVersion: apiVersionOf(type), kind: type.kind, metadata, spec };
-    // An object that the cache doesn't have yet can be someone else's.
+    // Don't force the write of an object that the cache lacks: someone else may just have created
+    // it.
     const force = stored !== undefined;
     await client.patch(type, name, object, { type: "apply", fieldManager: KEY, force });
     this.#corrections.made(type.kind);
@@ -185,7 +195,7 @@ function describeRefusal({ type }: Target, error: unknown): string {
   );
 }
 
-/** Undefined unless the present version of the pool has an error, such as an overlap. */
+/** The warning for a pool whose current version has an error, such as an overlap, or undefined. */
 function describeInvalid(pool: CustomResource | undefined): string | undefined {
   const { conditions } = (pool?.status ?? {}) as { readonly conditions?: readonly Condition[] };
   const valid = conditions?.find(({ type }) => type === VALID);

@@ -11,18 +11,19 @@ import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 
-/** Bytes of the key. */
+/** The number of random bytes in the speakers' encryption key. */
 export const SECRET_BYTES = 16;
 
 const RETRY_MS = 5_000;
 
+/** The name of the Secret with the speakers' key, and what is needed to create it. */
 export interface MemberlistSecretOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
   readonly namespace: string;
   readonly name: string;
-  /** `SECRET_BYTES` unpredictable bytes. */
+  /** Returns `SECRET_BYTES` unpredictable bytes for a new key. */
   readonly randomBytes: () => Uint8Array;
 }
 
@@ -98,7 +99,7 @@ async function ensureOnce(
       name,
     });
   } catch (error) {
-    // Another replica was faster.
+    // AlreadyExists means that another replica has just created the Secret, which is fine.
     if (!(error instanceof KubeError && error.reason === "AlreadyExists")) throw error;
   }
   return undefined;

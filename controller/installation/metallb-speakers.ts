@@ -1,20 +1,20 @@
-/** Says in an event when and how to delete the speakers that a switch from MetalLB has kept. */
+/** After a migration from MetalLB, tells the user when and how to delete MetalLB's speakers. */
 import { metalLbSpeakersProblem } from "../../lib/diagnosis/checks/metallb-speakers.ts";
 import type { CoexistenceOptions } from "../../lib/kube/coexistence.ts";
 import { referenceTo } from "../../lib/kube/event-recorder.ts";
 import { pods } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 
-/** Time between two checks (milliseconds): during a switch, and if nobody finishes the switch. */
+/** Time between two checks (milliseconds): during a migration, and if nobody finishes it. */
 const CHECK_MS = { switching: 10_000, later: 5 * 60_000 } as const;
-/** A switch usually ends within this time (milliseconds). */
+/** A migration from MetalLB usually ends within this time (milliseconds). */
 const SWITCH_MS = 15 * 60_000;
 /** Kubernetes deletes an event after an hour, so it's repeated after this time (milliseconds). */
 const REPEAT_MS = 30 * 60_000;
 
 /**
- * Resolves when MetalLB has no speaker in the namespace. In a cluster that never ran MetalLB, this
- * takes one request. Never rejects.
+ * Keeps warning, in the log and in an event, for as long as MetalLB has speakers in the namespace,
+ * and then resolves. In a cluster that never ran MetalLB, this takes one request. Never rejects.
  */
 export async function reportMetalLbSpeakers(options: CoexistenceOptions): Promise<void> {
   const { client, clock, log, recorder, namespace, podName } = options;

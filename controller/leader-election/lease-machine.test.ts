@@ -35,7 +35,7 @@ interface ScheduledEvent {
 class Simulation {
   now = 0;
   lease: ObservedLease | undefined;
-  /** Most leaders at any one moment. */
+  /** The highest number of leaders that existed at the same moment. */
   worst = 0;
   /** True time without any leader, summed. */
   leaderless = 0;
@@ -113,7 +113,8 @@ class Simulation {
   }
 
   #local({ rate, offset }: Candidate): number {
-    // A hair is added so that a timeout computed backwards is never early by rounding.
+    // Add a tiny amount, so that rounding never makes a timeout fire early on the candidate's
+    // clock.
     return offset + this.now * rate + 1e-6;
   }
 
@@ -186,7 +187,8 @@ describe("LeaseMachine", () => {
           });
           simulation.runFor(300_000);
           expect(simulation.worst).toBeLessThanOrEqual(1);
-          // Liveness: once the weather is good, a candidate leads within one duration and a look.
+          // Liveness: once the faults end, a candidate leads within one lease duration and one more
+          // read.
           simulation.faults = { loss: 0, maxLatencyMs: 10, drift: 0.1 };
           simulation.runFor(120_000);
           expect(simulation.leaders).toHaveLength(1);
@@ -212,7 +214,7 @@ describe("LeaseMachine", () => {
     expect(Math.max(...worst)).toBeGreaterThan(1);
   });
 
-  test("in good weather leadership stays where it is, and only the renewals are sent", () => {
+  test("without faults, leadership stays where it is, and only the renewals are sent", () => {
     const simulation = new Simulation({
       seed: 1,
       count: 3,
@@ -271,7 +273,8 @@ describe("LeaseMachine", () => {
       { kind: "newLeader", identity: "me" },
       { kind: "startedLeading" },
     ]);
-    // Sent at 0 though answered at 900: the deadline is 30,000.
+    // The write was sent at 0 and answered at 900. The deadline counts from sending, so it's
+    // 30,000.
     for (
       let now = machine.nextTimeout();
       now !== undefined && now < 30_000;

@@ -18,6 +18,7 @@ import { backoffMs } from "../../lib/kube/backoff.ts";
 /** Monotonic milliseconds. */
 type Instant = number;
 
+/** The times of the leader election, named as in client-go. */
 export interface LeaseTimings {
   /** A candidate takes a Lease that wasn't renewed for this time. */
   readonly leaseDurationMs: number;
@@ -33,8 +34,8 @@ export interface LeaseTimings {
 }
 
 /**
- * The renew period and the duration are those of a kubelet's Lease. They are long, because each
- * renewal is a write to etcd.
+ * The times that the controller uses. The renew period and the duration are those of a kubelet's
+ * Lease. Shorter times would replace a dead replica sooner, but each renewal is a write to etcd.
  */
 export const LEASE_TIMINGS: LeaseTimings = {
   leaseDurationMs: 40_000,
@@ -43,9 +44,9 @@ export const LEASE_TIMINGS: LeaseTimings = {
   retryPeriodMs: 1_000,
 };
 
-/** A Lease as the machine sees it. */
+/** The fields of a Lease that the election needs, as read from the API server. */
 export interface ObservedLease {
-  /** Undefined when the Lease is free. */
+  /** The identity of the Lease's holder. Undefined when the Lease is free. */
   readonly holder: string | undefined;
   readonly durationMs: number;
   readonly transitions: number;
@@ -55,18 +56,21 @@ export interface ObservedLease {
 }
 
 /**
- * The content to write. The caller adds the time of day as renewTime, and as acquireTime when
- * `acquired`.
+ * The new content of the Lease. The caller adds the time of day as renewTime, and also as
+ * acquireTime if `acquired` is true.
  */
 export interface LeaseWrite {
-  /** Undefined releases the Lease. */
+  /** The identity of the new holder. Undefined releases the Lease. */
   readonly holder: string | undefined;
   readonly durationMs: number;
   readonly transitions: number;
   readonly acquired: boolean;
 }
 
-/** `request` is the number from the output. Answers to requests that were given up are ignored. */
+/**
+ * An event for the state machine. In an answer or a failure, `request` is the number of the read or
+ * write that it belongs to. Answers to requests that have timed out are ignored.
+ */
 export type LeaseInput =
   | { readonly kind: "start" }
   | { readonly kind: "timeout" }
@@ -79,8 +83,8 @@ export type LeaseInput =
   /** The watch reports a change; `lease` is undefined when it was deleted. */
   | { readonly kind: "changed"; readonly lease: ObservedLease | undefined }
   /**
-   * `conflict`: another candidate wrote in between. `refusedMs`: for how long the API server has
-   * refused such requests.
+   * A read or write has failed. `conflict` means that another candidate wrote in between.
+   * `refusedMs` says for how long the API server has refused such requests.
    */
   | {
       readonly kind: "failed";
@@ -90,6 +94,7 @@ export type LeaseInput =
     }
   | { readonly kind: "stop" };
 
+/** What the state machine asks of its caller: a request to the API server, or a notification. */
 export type LeaseOutput =
   | { readonly kind: "read"; readonly request: number }
   /** Creates the Lease when `resourceVersion` is undefined, else changes that version of it. */
@@ -114,7 +119,7 @@ interface Pending {
 /** A retry is up to this fraction later, at random, to spread the candidates. */
 const JITTER = 0.2;
 
-/** The election of one candidate. */
+/** The state machine of one candidate for the Lease. It does no I/O, and reads no clock. */
 export class LeaseMachine {
   readonly #identity: string;
   readonly #predecessorPrefix: string | undefined;
@@ -125,7 +130,10 @@ export class LeaseMachine {
   #observed: ObservedLease | undefined;
   /** Until this time, another candidate may lead. Undefined until the Lease is first seen. */
   #heldUntil: Instant | undefined;
-  /** The watch reported a change that needs a new request. A pending answer may predate it. */
+  /**
+   * Whether the watch has reported a change that needs a new request. The answer to a pending
+   * request isn't enough, because it may be older than that change.
+   */
   #mustLookAgain = false;
   #leading = false;
   /** When the last successful write was sent. */
@@ -152,7 +160,7 @@ export class LeaseMachine {
     return this.#leading;
   }
 
-  /** Runs to completion; never throws. `now` never goes back. */
+  /** Processes one input, and returns the actions to take. Never throws. `now` never goes back. */
   handle(input: LeaseInput, now: Instant): LeaseOutput[] {
     const out: LeaseOutput[] = [];
     if (this.#stopped) return out;
@@ -189,6 +197,7 @@ export class LeaseMachine {
     return out;
   }
 
+  /** When to call `handle` with a timeout, if no other input comes first. */
   nextTimeout(): Instant | undefined {
     if (this.#stopped) return undefined;
     const deadlines: Instant[] = [];
@@ -206,7 +215,7 @@ export class LeaseMachine {
     return this.#timings.renewDeadlineMs / 3;
   }
 
-  /** Each of these violations would leave two replicas active, or none. */
+  /** Asserts the rules whose violation would leave two replicas active, or none. */
   #checkInvariants(now: Instant): void {
     if (this.#leading) {
       const deadline = this.#renewedAt + this.#timings.renewDeadlineMs;
@@ -266,7 +275,8 @@ export class LeaseMachine {
     out.push({
       kind: "write",
       request: this.#requests,
-      // client-go writes one second too, for candidates that look at the duration only.
+      // A released Lease has a duration of one second, as in client-go, for candidates that check
+      // only the duration, and not the holder.
       write: {
         holder: undefined,
         durationMs: 1_000,

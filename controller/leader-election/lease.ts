@@ -20,6 +20,7 @@ import {
   type ObservedLease,
 } from "./lease-machine.ts";
 
+/** The Lease to compete for, this candidate's identity, and the callbacks for the result. */
 export interface LeaderElectorOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -48,7 +49,7 @@ export interface LeaderElectorOptions {
 /** Longest wait for the release of the Lease (milliseconds). */
 const STOP_TIMEOUT_MS = 3_000;
 
-/** One candidate. It can compete with candidates that use client-go. */
+/** Competes for the Lease for this process, and keeps renewing it. Compatible with client-go. */
 export class LeaderElector {
   readonly #options: LeaderElectorOptions;
   readonly #machine: LeaseMachine;

@@ -16,9 +16,14 @@ import { statusAddresses } from "./service-status.ts";
  * - `foreign`: another program wrote them, such as MetalLB or a backup tool.
  */
 export const ORIGINS = ["assigned", "kept", "foreign"] as const;
+/** Who wrote a Service's addresses: Herald (`assigned`, `kept`), or another program. */
 export type Origin = (typeof ORIGINS)[number];
 
-/** @param problem why the Service has no address, or not the one that it requests */
+/**
+ * Builds the condition metallb.io/AddressAssigned for a Service with this allocation.
+ *
+ * @param problem Why the Service has no address, or not the one that it requests.
+ */
 export function assignmentCondition(
   allocation: Allocation | undefined,
   problem: Pick<NewCondition, "reason" | "message"> | undefined,
@@ -37,9 +42,9 @@ export function assignmentCondition(
 }
 
 /**
- * Compares the condition with the one that Herald would write for the addresses in the status. The
- * message is the record, because a condition has no field for addresses, and tenants can write
- * annotations. So its opening must stay the same in all versions.
+ * Finds out whether Herald assigned the addresses in a Service's status: it did if the message of
+ * the condition names them. The message is the record, because a condition has no field for
+ * addresses, and tenants can write annotations. So its prefix must stay the same in all versions.
  */
 export function originOf(service: Service): Origin {
   const message = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";

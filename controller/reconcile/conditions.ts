@@ -7,10 +7,13 @@ import type { Condition } from "../../lib/kube/objects.ts";
 /** A condition without its `lastTransitionTime`. */
 export type NewCondition = Omit<Condition, "lastTransitionTime">;
 
-/** Longest message. The API accepts 32,768 characters, which is more than people read. */
+/**
+ * The maximum length of a condition's message. The API accepts 32,768 characters, which is more
+ * than people read.
+ */
 export const MAX_CONDITION_MESSAGE = 4096;
 
-/** The text of a condition or event, cut if it is too long. */
+/** Truncates the message of a condition or an event if it's too long. */
 export function clipMessage(text: string): string {
   return text.length > MAX_CONDITION_MESSAGE ? `${text.slice(0, MAX_CONDITION_MESSAGE)}...` : text;
 }

@@ -2,7 +2,7 @@
 import type { Labels, Pool } from "../../lib/config/config.ts";
 import { matchesAny } from "../../lib/config/label-selector.ts";
 
-/** A Service as serviceAllocation sees it. */
+/** The properties of a Service that a pool's serviceAllocation selects by. */
 export interface LabeledService {
   readonly namespace: string;
   readonly namespaceLabels: Labels | undefined;

@@ -98,7 +98,7 @@ describe("a pool's status", () => {
     expect(shown()).toContain(
       `{"assignedIPv4":0,"assignedIPv6":0,"availableIPv4":${ipv4},"availableIPv6":${ipv6},`,
     );
-    // The difference is exactly one, also in large numbers.
+    // One allocation must change the counters by exactly one, even beyond 2^53.
     const family = addresses.some((address) => address.includes(":")) ? "IPv6" : "IPv4";
     allocate(allocator, {
       service: "n/a",

@@ -49,7 +49,7 @@ export function poolStatusPatch(
     availableIPv4: ipv4.available,
     availableIPv6: ipv6.available,
   } as const;
-  // The cache holds the counters as JSON numbers, so counters beyond 2^53 are compared after
+  // The cache has the counters as JSON numbers, so counters beyond 2^53 are compared after
   // rounding.
   const sameCounters =
     current.assignedIPv4 === Number(counters.assignedIPv4) &&

@@ -93,11 +93,11 @@ test.each([
   expect(world.get("a").status).toEqual(before);
 });
 
-test("the removal of an intruder's address can't hit a new Service of the same name", () => {
-  const intruder: Service = { metadata: { name: "a", uid: "old" }, spec: {} };
+test("a patch for any version can't hit a new Service of the same name", () => {
+  const service: Service = { metadata: { name: "a", uid: "old" }, spec: {} };
   const annotations = { [ANNOTATION]: null };
   const metadata = { resourceVersion: "1", annotations };
-  const patch = forAnyVersion({ metadata, status: {} }, intruder);
+  const patch = forAnyVersion({ metadata, status: {} }, service);
   expect(patch.metadata).toEqual({ uid: "old", annotations });
 });
 

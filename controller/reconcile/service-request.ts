@@ -19,10 +19,11 @@ import { addressList } from "../allocator/refusals.ts";
 import { sharingConfig } from "../allocator/sharing.ts";
 import { poolAdmits } from "./pool-access.ts";
 
+/** Whether a Service wants addresses from Herald, and if so, which ones. */
 export type ServiceRequest =
   /** The Service belongs to another load balancer. */
   | { readonly kind: "foreign" }
-  /** The Service isn't of type LoadBalancer and holds no address. */
+  /** The Service isn't of type LoadBalancer, so it gets no address. */
   | { readonly kind: "none" }
   /** With this spec, the Service can't have any address, including its current one. */
   | {
@@ -30,11 +31,14 @@ export type ServiceRequest =
       readonly reason: "NoClusterIp" | "NotEnoughClusterIps";
       readonly message: string;
     }
-  /** The request can't be read. The Service keeps what it has. */
+  /** The requested IPs are malformed. The Service keeps its current addresses. */
   | { readonly kind: "unreadable"; readonly message: string; readonly request: AddressConstraints }
   | { readonly kind: "wanted"; readonly request: AllocationRequest };
 
-/** Reads a Service. `lbClass` is the class that Herald serves. Undefined means no class. */
+/**
+ * Parses what a Service requests from its spec and annotations. `lbClass` is the loadBalancerClass
+ * that Herald serves, or undefined if it serves the Services without a class.
+ */
 export function readServiceRequest(
   service: Service,
   lbClass: string | undefined,
@@ -100,8 +104,8 @@ export function hasSharingKey({ metadata }: Service): boolean {
 }
 
 /**
- * For a Service with traffic policy Local, the pods that it selects decide which nodes take its
- * traffic.
+ * The sharing config of a Service with a sharing key. With the traffic policy Local, the pods that
+ * the Service selects decide which nodes take its traffic, so the selector is part of the config.
  */
 function readSharing(
   { spec }: Service,
@@ -128,7 +132,11 @@ function familiesOf(service: Service): IpFamily[] {
   return [...families];
 }
 
-/** @throws Error with a clause for the user. */
+/**
+ * Parses the IPs that a Service requests in `spec.loadBalancerIP` or in the annotation.
+ *
+ * @throws Error whose message is a clause for the user.
+ */
 function readAddresses(specIp: string | undefined, annotation: string | undefined): IpAddress[] {
   const hasSpecIp = specIp !== undefined;
   if (annotation === undefined) {

@@ -9,8 +9,9 @@ import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/i
 import { conditionOf, type NewCondition, withCondition } from "./conditions.ts";
 
 /**
- * Written in the same patch as the Service's first address, which `wasNeverAnnounced` relies
- * on.
+ * The first value of the condition metallb.io/Announced. It's written in the same patch as the
+ * Service's first address, so both conditions get the same `lastTransitionTime`. That is how
+ * `wasNeverAnnounced` recognizes an address that no client has used yet.
  */
 const NOT_ANNOUNCED_YET: NewCondition = {
   type: ANNOUNCED,
@@ -35,6 +36,7 @@ export interface ServiceStatusPatch {
   };
 }
 
+/** What the status of a Service, and the annotation that names its pool, should contain. */
 export interface DesiredStatus {
   readonly addresses: readonly IpAddress[];
   /** The name of the pool. If absent, the annotation is removed. */
@@ -58,7 +60,7 @@ export function statusAddresses(service: Service): IpAddress[] {
 }
 
 /**
- * Returns undefined when there is nothing to write.
+ * The patch from the Service's actual status to the desired one. Undefined if they are equal.
  *
  * @param now RFC 3339, whole seconds.
  */
@@ -86,7 +88,7 @@ export function statusPatch(
   };
 }
 
-/** The same patch, but it also applies if the Service has changed since. */
+/** Removes the resourceVersion from a patch, so that it also applies if the Service has changed. */
 export function forAnyVersion(
   { metadata: { resourceVersion: _version, ...metadata }, status }: ServiceStatusPatch,
   { metadata: { uid } }: Service,
@@ -95,12 +97,12 @@ export function forAnyVersion(
   return { metadata: { ...metadata, ...(uid === undefined ? {} : { uid }) }, status };
 }
 
-/** In a merge patch, null removes the field. */
+/** Replaces an empty list with null, which removes the field in a merge patch. */
 function nullIfEmpty<T>(list: readonly T[]): readonly T[] | null {
   return list.length === 0 ? null : list;
 }
 
-/** The value null removes an annotation. Undefined: nothing to change. */
+/** The patch of the annotation that names the pool, if it's wrong. The value null removes it. */
 function annotationsPatch(
   { metadata: { annotations } }: Service,
   pool: string | undefined,
@@ -124,7 +126,7 @@ function ingressPatch(
   return isSame ? undefined : desired;
 }
 
-/** An absent mode means VIP. */
+/** Whether two entries of `status.loadBalancer.ingress` are equal. An absent ipMode means VIP. */
 function isSameIngress(
   current: LoadBalancerIngress,
   desired: LoadBalancerIngress | undefined,

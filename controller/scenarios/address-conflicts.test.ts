@@ -27,7 +27,7 @@ async function conflict(
   await world.settle();
 }
 
-/** The controller has seen for a moment that a node answers for the Service. */
+/** Sets the Service's condition Announced to True and back, as after a brief announcement. */
 async function announce(world: World, name: string): Promise<void> {
   for (const status of ["True", "False"] as const) {
     await world.settle(2000);

@@ -29,12 +29,12 @@ type ServiceOptions = NonNullable<Parameters<World["service"]>[1]>;
 type Outcome = Readonly<Record<string, string>>;
 
 interface Case {
-  /** Before the controller starts. The pool "p" has V4 and V6, unless a step replaces it. */
+  /** The steps before the controller starts. By default, the pool "p" has V4 and V6. */
   readonly given: readonly Step[];
   readonly when?: readonly Step[];
-  /** After 5 seconds. */
+  /** The expected outcome 5 seconds after the change. */
   readonly soon: Outcome;
-  /** After the grace period, if it's different. */
+  /** The expected outcome after the grace period, if it differs from `soon`. */
   readonly later?: Outcome;
   /** The reasons of the warnings about the Service "a". */
   readonly warnings?: readonly string[];
@@ -87,7 +87,7 @@ function team(name: string): Step {
   return (world) => world.client.put(namespaces, { metadata });
 }
 
-/** Longer than the quiet period after a change. */
+/** A step that waits out the second after a change in which the controller moves no Service. */
 const pause: Step = (world) => world.settle(2_000);
 
 const FOR_RED = { serviceAllocation: { namespaceSelectors: [{ matchLabels: { team: "red" } }] } };
@@ -422,7 +422,7 @@ const CASES: Readonly<Record<string, Case>> = {
     given: [service("a", shares(80)), service("b", shares(81, local({})))],
     soon: { b: "10.0.0.1" },
   },
-  "a waiting Service joins an address when its holder starts to share": {
+  "a waiting Service joins an address when its owner starts to share": {
     given: [pool("p", ["10.0.0.1/32"]), service("a"), service("b", shares(81))],
     when: [edit("a", shares(80))],
     soon: { a: "10.0.0.1", b: "10.0.0.1" },

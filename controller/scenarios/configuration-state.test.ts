@@ -101,7 +101,7 @@ describe("the controller's ConfigurationState", () => {
     expect(state(world)?.metadata).not.toHaveProperty("annotations");
   });
 
-  test("is not a word longer for megabytes of nonsense in a pool", async () => {
+  test("doesn't grow with megabytes of nonsense in a pool", async () => {
     const world = new World();
     world.client.put(ipAddressPools, {
       metadata: { namespace: NAMESPACE, name: "p", generation: 1 },

@@ -23,7 +23,7 @@ function otherLoadBalancer(world: World, isAtWork: () => boolean): DelayingClien
   return client;
 }
 
-test("rate-limits the writes of a contested status, and records one event", async () => {
+test("rate-limits the writes of an overwritten status, and records one event", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
@@ -47,7 +47,7 @@ test("rate-limits the writes of a contested status, and records one event", asyn
   expect(await world.metrics.registry.metrics()).not.toContain(contested);
 });
 
-test("a contest that lasts gets one warning, and a write in 40 s", async () => {
+test("overwriting that lasts gets one warning, and a write in 40 s", async () => {
   const world = oneAddress("a");
   let isAtWork = true;
   await world.lead({ client: otherLoadBalancer(world, () => isAtWork) });
@@ -81,7 +81,7 @@ test.each([
   expect(corrections).toBeOneOf([6, 7]);
 });
 
-test("assigns other Services at once, but not the contested address", async () => {
+test("assigns other Services at once, but not the overwritten address", async () => {
   const world = oneAddress("a");
   await world.lead({ client: otherLoadBalancer(world, () => true) });
   await world.settle(30_000);
@@ -145,7 +145,7 @@ test("doesn't advise adding the node's IP to a pool when ServiceLB has written i
   expect(events).not.toContain("to a pool");
 });
 
-test("a brief contest has brief pauses, however long the controller has run", async () => {
+test("brief overwriting causes brief pauses, however long the controller has run", async () => {
   const world = oneAddress();
   let isAtWork = true;
   await world.lead({ client: otherLoadBalancer(world, () => isAtWork) });
@@ -157,7 +157,7 @@ test("a brief contest has brief pauses, however long the controller has run", as
   expect(world.ip("a")).toBe("10.0.0.1");
 });
 
-test("a controller that has stopped reports no contest", async () => {
+test("a controller that has stopped reports no overwriting", async () => {
   const world = oneAddress("a");
   const controller = await world.lead({ client: otherLoadBalancer(world, () => true) });
   await world.settle(500);

@@ -13,7 +13,10 @@ import type { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { type KubeObject, type ResourceType, services } from "../../lib/kube/objects.ts";
 import type { World } from "./world-fake.ts";
 
-/** Holds back what `hold` names until `release`; everything else passes at once. */
+/**
+ * A fake Kubernetes client that delays the kinds of traffic chosen with `delay`, until `release` is
+ * called. Everything else passes at once.
+ */
 export class DelayingClient implements KubeClient {
   readonly #inner: FakeKubeClient;
   readonly get: KubeClient["get"];
@@ -39,8 +42,8 @@ export class DelayingClient implements KubeClient {
   }
 
   /**
-   * Delays events, or answers to lists or patches, of this kind. With "change", patches wait in the
-   * API server before they take effect.
+   * Starts to delay one kind of traffic for the resource `plural`: the events of a "watch", or the
+   * responses to a "list" or a "patch". With "change", patches wait before they even take effect.
    */
   delay(verb: "watch" | "list" | "patch" | "change", plural = "services"): void {
     this.#delayed.add(`${verb} ${plural}`);
@@ -91,7 +94,7 @@ export class DelayingClient implements KubeClient {
   }
 }
 
-/** A late client that records each moment at which two Services have the same address. */
+/** A DelayingClient that records after each patch whether two Services have the same address. */
 export class DuplicateDetectingClient extends DelayingClient {
   readonly duplicates: string[] = [];
 

@@ -76,7 +76,7 @@ test.each([
   world.pool("p", rest);
   await world.settle(60_000);
   expect(world.ip("s")).toBe(expected);
-  // A Service that has settled stays where it is.
+  // The Service keeps its addresses even if a pool with both families appears later.
   world.pool("a", ["10.0.2.1/32", "fd00::2:1/128"]);
   await world.settle(60_000);
   expect(world.ip("s")).toBe(expected);

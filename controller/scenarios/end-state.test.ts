@@ -5,11 +5,12 @@
  * - A Service keeps its IP, although a new assignment might give it another one.
  * - An invalid or overlapping resource keeps its last valid version, until a restart.
  * - An IP stays avoided after its conflict has ended, until a restart.
- * - A controller that starts reserves the unused IPs that Services of another class show.
+ * - A controller that starts reserves the unused IPs in the status of Services of another class.
  * - A speaker whose Node is deleted keeps its routes.
- * - A row of the table keeps `isReplaceable`, which matters only until the first election.
+ * - A row of a speaker's address table keeps `isReplaceable`, which matters only until the first
+ *   election.
  *
- * controller/down-nodes/restart.test.ts has the same test for marks.
+ * controller/down-nodes/restart.test.ts has the same test for the readiness of pods.
  */
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";

@@ -14,7 +14,7 @@ function slowDown(world: World): () => number {
 
 const ASKING = Array.from({ length: 100 }, (_, index) => `asking-${index}`);
 
-test("serves many waiting Services in several turns, and misses none", async () => {
+test("serves many waiting Services in several time slices, and misses none", async () => {
   const world = oneAddress();
   for (const name of ["first", "second", ...ASKING]) {
     world.service(name, { spec: { loadBalancerIP: "10.0.0.1" } });
@@ -33,7 +33,7 @@ test("serves many waiting Services in several turns, and misses none", async () 
   expect(pauses()).toBeGreaterThanOrEqual(5);
 });
 
-test("looks at many Services in several turns when the pools change", async () => {
+test("looks at many Services in several time slices when the pools change", async () => {
   const world = oneAddress(...ASKING);
   await world.lead();
   const pauses = slowDown(world);
@@ -43,7 +43,7 @@ test("looks at many Services in several turns when the pools change", async () =
   expect(pauses()).toBeGreaterThanOrEqual(5);
 });
 
-test("an address that becomes free between two turns is assigned at once", async () => {
+test("an address that becomes free between two time slices is assigned at once", async () => {
   const world = oneAddress();
   world.pool("p", ["10.0.0.1-10.0.0.2"]);
   for (const name of ["owner", "next"]) {

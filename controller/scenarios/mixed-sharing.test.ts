@@ -6,7 +6,7 @@ import { World } from "./world-fake.ts";
 const [FIRST, SECOND] = ["10.0.0.1", "10.0.0.2"];
 const KEY = { "metallb.io/allow-shared-ip": "true" };
 const REQUEST = { ...KEY, "metallb.io/loadBalancerIPs": FIRST };
-/** Longer than the grace period (milliseconds). */
+/** A time longer than the grace period, in which a Service keeps an invalid IP (milliseconds). */
 const SETTLED_MS = 60_000;
 
 function cluster(port: number): Service["spec"] {

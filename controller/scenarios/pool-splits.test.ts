@@ -167,7 +167,7 @@ test("addresses wait some minutes for the first pool after an installation", asy
     (await world.metrics.updates.get()).values[0]?.value ?? 0;
   const before = await looks();
   await world.settle(300_000);
-  // Not each second, because thousands can wait.
+  // The controller must not recheck the Services every second, because thousands can be waiting.
   expect((await looks()) - before).toBeLessThan(40);
   world.pool("p", ["10.0.0.0/24"]);
   await world.settle();

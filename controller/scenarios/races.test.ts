@@ -230,7 +230,7 @@ describe("a request for an IP counts during the quiet period", () => {
     expect([world.ip("next"), world.ip(other)]).toEqual(["10.0.0.1", "10.0.0.2"]);
   }
 
-  test.each([0, 100, 2_000])("if the IP's holder is deleted %i ms later", async (gap) => {
+  test.each([0, 100, 2_000])("if the IP's owner is deleted %i ms later", async (gap) => {
     const world = await start("ingress", "next", "pending");
     world.change("next", ({ metadata }) => Object.assign(metadata, request));
     if (gap > 0) await world.settle(gap);
@@ -258,7 +258,7 @@ describe("a request for an IP counts during the quiet period", () => {
 });
 
 describe("what lags or comes late", () => {
-  test("a Service whose turn hasn't come keeps others off the address that it shows", async () => {
+  test("a Service that is still queued keeps others off the address in its status", async () => {
     const world = oneAddress("first", "waiting", "copy");
     const client = new DuplicateDetectingClient(world);
     await world.lead({ client });

@@ -47,7 +47,7 @@ class PatchRecorder {
   #views = new Map<string, View>();
   readonly expected = { assigned: 0, problems: 0 };
   readonly patched = new Map<string, number>();
-  /** Addresses that a Service got while another one showed them. */
+  /** Addresses that a Service got while another one had them, without valid sharing. */
   readonly duplicates: string[] = [];
 
   constructor(fixture: SequenceCluster) {

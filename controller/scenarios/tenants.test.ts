@@ -12,10 +12,10 @@ import { DUAL_STACK, IPV6_ONLY, World } from "./world-fake.ts";
 const SHARED = "10.0.0.1";
 const KEY = "metallb.io/allow-shared-ip";
 const THIEF = { namespace: "default-2", name: "thief" };
-/** Much shorter than the quiet period after a change (milliseconds). */
+/** A time well below the second that the controller usually waits after a change (milliseconds). */
 const AT_ONCE_MS = 100;
 
-/** The thief is the older Service, and has port 81. default/web has port 80. */
+/** Two Services of different namespaces on one IP: the older thief on port 81, and web on 80. */
 async function sharedAddress(): Promise<World> {
   const world = new World();
   world.client.put(namespaces, { metadata: { name: THIEF.namespace } });

@@ -18,9 +18,9 @@ import { Controller, type ControllerOptions } from "../assignment/controller.ts"
 
 /** Herald's own namespace. */
 export const NAMESPACE = "metallb-system";
-/** The annotation that the controller writes. */
+/** The annotation in which the controller writes the name of a Service's pool. */
 export const ANNOTATION = "metallb.io/ip-allocated-from-pool";
-/** The condition that the controller writes on Services. */
+/** The type of the condition in which the controller says whether a Service got its address. */
 export const CONDITION = "metallb.io/AddressAssigned";
 
 /** The spec of a Service that takes an address of each family. */
@@ -29,6 +29,7 @@ export const DUAL_STACK: Service["spec"] = {
   ipFamilies: ["IPv4", "IPv6"],
   ipFamilyPolicy: "PreferDualStack",
 };
+/** The spec of a Service that takes only an IPv6 address. */
 export const IPV6_ONLY: Service["spec"] = { clusterIPs: ["fd01::8"], ipFamilies: ["IPv6"] };
 
 type StartOptions = Partial<
@@ -36,8 +37,8 @@ type StartOptions = Partial<
 >;
 
 /**
- * An API server, a clock that only `pass` moves, and the controllers that were started. Services
- * are in "default".
+ * The fixture for the controller's tests: a fake API server, a fake clock that moves only when a
+ * test advances it, and the controllers that were started. Services are in the namespace "default".
  */
 export class World {
   readonly client = new FakeKubeClient();
@@ -45,7 +46,7 @@ export class World {
   readonly metrics = createSharedMetrics();
   /** The events that the controllers have logged as warnings. */
   readonly warnings: string[] = [];
-  /** The other lines of their logs: each event, with its fields. */
+  /** The controllers' log lines of the levels info and error: each event, with its fields. */
   readonly logged: Record<string, unknown>[] = [];
   #controllers: Controller[] = [];
   #seed = 1;
@@ -55,7 +56,7 @@ export class World {
     this.client.put(namespaces, { metadata: { name: "default" } });
   }
 
-  /** Starts a standby. */
+  /** Creates a controller as a standby, which does nothing until its `lead` is called. */
   start(options: StartOptions = {}): Controller {
     const { clock } = this;
     const client = options.client ?? this.client;
@@ -91,7 +92,7 @@ export class World {
     return controller;
   }
 
-  /** Starts a controller that leads. */
+  /** Starts a controller as the active replica, and gives it a second to work. */
   async lead(options: StartOptions = {}): Promise<Controller> {
     const controller = this.start(options);
     void controller.lead();
@@ -129,7 +130,7 @@ export class World {
     return this.client.peek(ipAddressPools, { namespace: NAMESPACE, name })?.status ?? {};
   }
 
-  /** Creates a Service one second younger than the one before. */
+  /** Creates a Service of type LoadBalancer, one second younger than the previous one. */
   service(
     name: string,
     rest: {
@@ -185,14 +186,14 @@ export class World {
     return service;
   }
 
-  /** Addresses that the Service shows, joined by commas; undefined without any. */
+  /** The addresses in the Service's status, joined by commas. Undefined if it has none. */
   ip(name: string): string | undefined {
     return this.get(name)
       .status?.loadBalancer?.ingress?.map(({ ip }) => ip)
       .join(",");
   }
 
-  /** Status and reason of our condition. */
+  /** The status and reason of the condition AddressAssigned, for example "True Assigned". */
   condition(name: string): string | undefined {
     const found = this.get(name).status?.conditions?.find(({ type }) => type === CONDITION);
     return found === undefined ? undefined : `${found.status} ${found.reason}`;
@@ -206,7 +207,7 @@ export class World {
       .map(({ reason, message }) => `${reason}: ${message}`);
   }
 
-  /** How many patches were sent. */
+  /** How many patches the API server has received for this kind of resource. */
   patches(plural = "services"): number {
     return this.client.calls.filter((call) => call.verb === "patch" && call.plural === plural)
       .length;

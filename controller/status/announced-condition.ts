@@ -20,8 +20,8 @@ import {
 /** Debounce time of the condition (milliseconds), so that a failover causes one write. */
 export const SETTLE_MS = 1_500;
 /**
- * Debounce time for transient states: a leader whose speaker restarts, which keeps its VIPs for
- * 20 seconds, and the number of nodes that announce over BGP during a rolling update.
+ * Debounce time for transient states (milliseconds): a leader whose speaker restarts, which keeps
+ * its VIPs for 20 seconds, and the number of nodes that announce over BGP during a rolling update.
  */
 export const TRANSIENT_MS = 30_000;
 /**
@@ -31,11 +31,15 @@ export const TRANSIENT_MS = 30_000;
  */
 const LEADERLESS_MS = 8_000;
 /**
- * Longest debounce time for a new VIP without a leader. After many Services were created at once,
- * the speakers need some time to report all leaders. Warnings would be wrong, and slow them down.
+ * Longest debounce time for a new VIP without a leader (milliseconds). After many Services were
+ * created at once, the speakers need some time to report all leaders. Warnings during that time
+ * would be wrong, and writing them would slow the speakers' reports down.
  */
 export const BACKLOG_MS = 120_000;
-/** Debounce time for a state that the next connection test can end. */
+/**
+ * Debounce time for a state that the speakers' next test connection to the VIP can end
+ * (milliseconds).
+ */
 const TEST_MS = 10_000;
 
 const LEADERLESS_REASONS: readonly UnreachableReason[] = [
@@ -45,7 +49,10 @@ const LEADERLESS_REASONS: readonly UnreachableReason[] = [
   "AddressConflict",
 ];
 
-/** Undefined if the Service should have no such condition. */
+/**
+ * Builds the condition metallb.io/Announced from the diagnosis of whether clients can reach a
+ * Service. Without a diagnosis, the result is undefined, and the Service gets no such condition.
+ */
 export function announcedCondition(
   reachability: Reachability | undefined,
 ): NewCondition | undefined {
@@ -82,17 +89,17 @@ export function announcedEvent(
 }
 
 /**
- * The Service has candidates, but none of them announces it. Such a state can end by itself, when
- * the speakers elect a leader.
+ * Whether some nodes may announce the Service, but none of them does. Such a state can end by
+ * itself, when the speakers elect a leader.
  */
 export function isLeaderless(reachability: Reachability | undefined): boolean {
   if (reachability?.kind !== "unreachable" || reachability.isAnnounced === true) return false;
   return LEADERLESS_REASONS.includes(reachability.reason);
 }
 
-/** What the speakers are doing while a state lasts. */
+/** The speakers' activity that can extend the debounce time of a Service without a leader. */
 export interface SpeakerActivity {
-  /** The leader's speaker is away, and a proxy responder may answer for it. */
+  /** Whether the leader's speaker is down, so that a proxy responder may answer for it. */
   readonly isProxied: boolean;
   /**
    * Time from the start of the state to the last report of a leader for any VIP (milliseconds).
@@ -101,7 +108,10 @@ export interface SpeakerActivity {
   readonly lastNewLeaderMs: number | undefined;
 }
 
-/** How long the state must last before it's written (milliseconds). */
+/**
+ * The debounce time: how long a Service's reachability must stay the same before it's written to
+ * the condition (milliseconds).
+ */
 export function settleMs(
   reachability: Reachability | undefined,
   { status }: Service,
@@ -130,7 +140,7 @@ export function settleMs(
   return known?.status === "True" && reachability.isOnlyBgp === true ? TRANSIENT_MS : SETTLE_MS;
 }
 
-/** The condition says that no node has announced the VIP yet, and no cause is known. */
+/** Whether the condition says that no node has announced the VIP yet, and no cause is known. */
 function isStillNew(reachability: Reachability | undefined, known: Condition | undefined): boolean {
   const reason = reachability?.kind === "unreachable" ? reachability.reason : undefined;
   return reason === "NotAnnouncedYet" && known?.reason === reason;
@@ -156,8 +166,10 @@ export function announcedPatch(
   }
   const next = withCondition(current, condition, now);
   if (next === current) return undefined;
-  // The time records whether a node has announced the address, also if the status stays False, or
-  // becomes Unknown without that. From then on, the Service keeps the address after a conflict.
+  // `lastTransitionTime` also records whether a node has ever announced the address: only until
+  // then can the Service get another address after an address conflict. So for a new address, the
+  // time moves when a node announces it, even if the status stays False. It doesn't move otherwise,
+  // even if the status becomes Unknown.
   const isNew = condition.status !== "True" && wasNeverAnnounced(current);
   const before = conditionOf(current, ANNOUNCED)?.lastTransitionTime;
   const since = isNew ? { lastTransitionTime: isAnnounced ? now : before } : {};

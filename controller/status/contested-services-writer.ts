@@ -17,6 +17,7 @@ const KEY = "contested";
 /** Reports within this time become one write (milliseconds). */
 const GATHER_MS = 1_000;
 
+/** The dependencies of a `ContestedServicesWriter`. */
 export interface ContestedServicesWriterOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -26,6 +27,11 @@ export interface ContestedServicesWriterOptions {
   readonly namespace: string;
 }
 
+/**
+ * Lists the Services whose status another program keeps overwriting, such as a second load
+ * balancer. The list is in the ConfigurationState, because that program could overwrite a condition
+ * too.
+ */
 export class ContestedServicesWriter {
   readonly #options: ContestedServicesWriterOptions;
   readonly #queue: WorkQueue;
@@ -37,7 +43,7 @@ export class ContestedServicesWriter {
     this.#queue.run(() => this.#write());
   }
 
-  /** Another program has overwritten the status of this Service ("namespace/name") again. */
+  /** Records that another program has overwritten the status of a Service ("namespace/name"). */
   report(service: string, reason: OverwriteReason): void {
     const others = this.#contested.filter(
       (each) => each.service !== service && this.#isRecent(each),
@@ -61,7 +67,11 @@ export class ContestedServicesWriter {
     return this.#options.clock.wallMs() - Date.parse(at) <= CONTESTED_ENTRY_TTL_MS;
   }
 
-  /** @throws KubeError */
+  /**
+   * Writes the current list.
+   *
+   * @throws KubeError
+   */
   async #write(): Promise<"done"> {
     const { client, namespace } = this.#options;
     // A merge patch, because server-side apply fails if MetalLB's CRD lacks the field.

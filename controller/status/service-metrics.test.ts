@@ -50,7 +50,7 @@ test.each([
   expect(await states(world)).toEqual([`${expected} p unreachable NotAnnouncedYet`]);
 });
 
-test("a replica is active from when it has read the Services until its term ends", async () => {
+test("a replica is active from when it has read the Services until it steps down", async () => {
   const world = oneAddress("a");
   const series = async (): Promise<string[]> =>
     (await world.metrics.registry.metrics()).match(/^herald_(controller|service)_.*/gm) ?? [];

@@ -9,6 +9,7 @@ import { keyOf, type Service } from "../../lib/kube/objects.ts";
 import { nonEmpty } from "../../lib/non-empty.ts";
 import { conditionOf } from "../reconcile/conditions.ts";
 
+/** Where the metrics about Services get their data at each scrape. */
 export interface ServiceMetricsOptions {
   /** Class of the Services that Herald handles. Undefined for Services without a class. */
   readonly lbClass: string | undefined;
@@ -26,7 +27,10 @@ interface State {
   readonly reason: string;
 }
 
-/** A conflict with another load balancer isn't in the conditions, because it overwrites them. */
+/**
+ * The state of a Service whose status another load balancer keeps overwriting. It can't be read
+ * from the conditions, because that load balancer overwrites them too.
+ */
 const CONTESTED: State = { state: "unreachable", reason: "StatusContested" };
 
 /**

@@ -2,12 +2,13 @@ import type { CustomResource } from "../../lib/kube/objects.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 
 /**
- * Replaces the name of the node that ran a successful test. The testing node changes whenever a
- * speaker restarts, and a new name in the condition would cause a write to each tested Service.
+ * A placeholder for the name of the node that ran a successful connection test. The testing node
+ * changes whenever a speaker restarts, and a new name in the condition would cause a write to each
+ * tested Service.
  */
 const ANY_TESTER = "Another node";
 
-/** What the condition metallb.io/Announced needs of a ServiceL2Status. Pure. */
+/** Reduces a ServiceL2Status to the fields that the condition metallb.io/Announced needs. Pure. */
 export function stripL2Status({ metadata, status }: CustomResource): CustomResource {
   const { name, namespace = "", uid = "", resourceVersion = "" } = metadata;
   const { serviceNamespace, serviceName, node, since, test } = fieldsOf(status);

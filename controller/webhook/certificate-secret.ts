@@ -14,14 +14,15 @@ import type { IssuedCertificate } from "../../lib/server/certificates.ts";
  */
 const BUNDLE = "trusted.crt";
 /**
- * Each start of a replica adds a certificate, and beyond this number the oldest is dropped. If a
- * running replica's certificate is dropped, the replica adds it again.
+ * The maximum number of certificates in the Secret. Each start of a replica adds one, and beyond
+ * this number the oldest is dropped. If that is a running replica's, the replica adds it again.
  */
 export const MAX_CERTIFICATES = 16;
-/** Most writes in a row that another replica may get ahead of. */
+/** The maximum number of attempts to write the Secret, if other replicas keep writing it first. */
 const MAX_ATTEMPTS = 5;
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
+/** The Secret in which the replicas collect their certificates, and a client to write it. */
 export interface CertificateSecretOptions {
   readonly client: KubeClient;
   readonly namespace: string;
@@ -66,8 +67,8 @@ export async function publishCertificate(
 }
 
 /**
- * False if the certificate has expired, or isn't valid yet because the clock was ahead at
- * issue.
+ * Whether the certificate is valid at this time of day. It may have expired, or not be valid yet
+ * because the clock was ahead when it was issued.
  */
 export function isValidAt({ certificatePem }: IssuedCertificate, wallMs: number): boolean {
   const { validFromDate, validToDate } = new X509Certificate(certificatePem);

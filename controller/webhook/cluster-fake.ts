@@ -16,6 +16,7 @@ import {
 import { webhookRoutes } from "./routes.ts";
 
 const namespace = "metallb-system";
+/** A kind that the webhooks validate, spelled as in the path of its webhook. */
 export type Kind =
   | "ipaddresspool"
   | "l2advertisement"
@@ -23,6 +24,7 @@ export type Kind =
   | "community"
   | "bfdprofile"
   | "bgppeer";
+/** The resource type of each kind that the webhooks validate. */
 export const types: Readonly<Record<Kind, ResourceType<CustomResource>>> = {
   ipaddresspool: ipAddressPools,
   l2advertisement: l2Advertisements,
@@ -32,6 +34,7 @@ export const types: Readonly<Record<Kind, ResourceType<CustomResource>>> = {
   bgppeer: bgpPeers,
 };
 
+/** Builds a custom resource in Herald's namespace. */
 export function object(name: string, spec?: unknown, metadata: object = {}): CustomResource {
   return { metadata: { namespace, name, ...metadata }, ...(spec === undefined ? {} : { spec }) };
 }
@@ -43,16 +46,18 @@ interface Answer {
   readonly warnings?: readonly string[];
 }
 
-/** A fake API server with the requests that it sends to webhooks. */
+/** A fake API server that stores objects, and sends AdmissionReviews to the webhooks' handlers. */
 export class Cluster {
   readonly client = new FakeKubeClient();
   readonly #routes = webhookRoutes({ client: this.client, namespace });
 
+  /** Stores an object without asking the webhooks. */
   has(kind: Kind, name: string, spec: unknown, metadata: object = {}): this {
     this.client.put(types[kind], object(name, spec, metadata));
     return this;
   }
 
+  /** Stores a Node with these labels. */
   node(name: string, labels: Record<string, string>): this {
     this.client.put(nodes, { metadata: { name, labels } });
     return this;
@@ -75,6 +80,7 @@ export class Cluster {
     return (review as { response: Answer }).response;
   }
 
+  /** Asks the webhook whether the object may be created. It doesn't store the object. */
   create(kind: Kind, name: string, spec: unknown, metadata: object = {}): Promise<Answer> {
     return this.sendReview(kind, {
       operation: "CREATE",
@@ -84,6 +90,7 @@ export class Cluster {
     });
   }
 
+  /** Stores the object with the spec `from`, and asks the webhook whether it may change to `to`. */
   update(
     kind: Kind,
     name: string,

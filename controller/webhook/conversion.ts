@@ -18,6 +18,7 @@ export interface CustomResourceDefinition extends KubeObject {
   spec?: { conversion?: { strategy?: string; webhook?: { clientConfig?: WebhookClientConfig } } };
 }
 
+/** The resource type with which the client reads and patches CRDs. */
 export const customResourceDefinitions: ResourceType<CustomResourceDefinition> = {
   group: "apiextensions.k8s.io",
   version: "v1",

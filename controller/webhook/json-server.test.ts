@@ -67,7 +67,7 @@ interface Sent {
   readonly method?: string;
   readonly type?: string;
   readonly body?: string | Buffer;
-  /** Waits so long between the headers and the body. */
+  /** If set, the client sends the headers at once, and the body when this promise resolves. */
   readonly sendBodyAfter?: Promise<unknown>;
 }
 
@@ -130,7 +130,7 @@ describe("the JSON server", () => {
     [{ path: "/fail" }, 500, "broken"],
     [{ body: Buffer.alloc(MAX_BODY_BYTES + 1, " ") }, 413, "longer than"],
     [{ body: `[${"{},".repeat(MAX_VALUES)}{}]` }, 413, "values"],
-  ])("refuses in clear words: %o", async (sent, code, text) => {
+  ])("refuses with a clear message: %o", async (sent, code, text) => {
     const told: string[] = [];
     const routes = {
       "/": () => ({}),
@@ -148,7 +148,7 @@ describe("the JSON server", () => {
   test.each([
     ["long", JSON.stringify("x".repeat(MAX_BODY_BYTES - 2))],
     ["intricate", JSON.stringify(Array.from({ length: MAX_VALUES / 4 - 1 }, () => 0))],
-  ])("holds no more %s bodies at once than fit, and takes more afterwards", async (_, body) => {
+  ])("limits the memory for %s bodies, and accepts more afterwards", async (_, body) => {
     const release = Promise.withResolvers<void>();
     let inside = 0;
     const wait: JsonRoute = async () => {
@@ -260,9 +260,9 @@ function open(port: number, maxVersion?: "TLSv1.2"): Promise<TLSSocket> {
   });
 }
 
-/** The position of the certificate that the server shows. */
+/** The index in `certificates` of the certificate that the server presents. */
 function shown(socket: TLSSocket): number {
-  // Node returns it only once.
+  // Node.js returns the peer's certificate only once, so read it before the search.
   const peer = socket.getPeerX509Certificate()?.toString().trim();
   return certificates.findIndex(({ certificatePem }) => certificatePem.trim() === peer);
 }

@@ -1,6 +1,7 @@
 /**
  * The HTTPS server of the admission webhooks: JSON in a POST, JSON in the response. Clients aren't
- * authenticated, so the bodies are limited here, and all else in `lib/server/connections.ts`.
+ * authenticated, so this file limits the size of the bodies. The limits on connections are in
+ * `lib/server/connections.ts`.
  */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -31,14 +32,14 @@ export const MAX_BODIES_BYTES = 16 * 1024 * 1024;
 /** A parsed body counts with at least this size for each of its values (bytes). */
 const VALUE_BYTES = Math.floor(MAX_BODIES_BYTES / MAX_VALUES);
 /**
- * The API server closes an idle connection after 90 s. Waiting longer avoids closing it while a
- * request is on its way.
+ * How long an idle connection stays open (milliseconds). The API server closes its end after 90 s.
+ * Waiting longer than that avoids closing a connection while a request is on its way.
  */
 const KEEP_ALIVE_MS = 120_000;
 /** Shortest time between two calls of `onError`, because any client can cause errors (ms). */
 export const ERROR_INTERVAL_MS = 10_000;
 
-/** An answer other than 200; the message goes to the client as plain text. */
+/** An error that becomes an HTTP response with this status code, and the message as plain text. */
 export class HttpRefusal extends Error {
   override readonly name = "HttpRefusal";
   readonly code: number;
@@ -52,21 +53,23 @@ export class HttpRefusal extends Error {
 /** Gets the parsed body of a request, and returns the body of the response. */
 export type JsonRoute = (body: unknown) => object | Promise<object>;
 
+/** The certificate and the request handlers of a `JsonServer`. */
 export interface JsonServerOptions {
   readonly certificate: IssuedCertificate;
   readonly tls?: Omit<TlsSettings, "key">;
   readonly clock: Clock;
-  /** By path. An HttpRefusal is answered with its own code, any other error with 500. */
+  /** The handlers, by path. An HttpRefusal gets its own status code, any other error 500. */
   readonly routes: ReadonlyMap<string, JsonRoute>;
   /** Called for an error that isn't an HttpRefusal, at most once in ERROR_INTERVAL_MS. */
   readonly onError?: (path: string, error: unknown) => void;
 }
 
+/** An HTTPS server for JSON requests. It doesn't listen itself, but is handed its connections. */
 export interface JsonServer {
   /** Serves a TCP connection from which nothing has been read. */
   accept(socket: Socket): void;
   /**
-   * New connections see this certificate; open ones continue.
+   * Replaces the certificate for new connections. Open connections continue.
    *
    * @throws Error when it isn't a certificate
    */
@@ -103,7 +106,7 @@ export function createJsonServer(options: JsonServerOptions): JsonServer {
 }
 
 /**
- * Says how many bytes a request takes now.
+ * Sets how many bytes of memory one request takes now, out of the budget for all requests.
  *
  * @throws HttpRefusal if all requests together take too many
  */
@@ -150,7 +153,11 @@ class Responder {
     onError?.(path, error);
   }
 
-  /** @throws HttpRefusal */
+  /**
+   * Finds the handler of a request.
+   *
+   * @throws HttpRefusal for an unknown path, and for anything but a POST of JSON
+   */
   #routeOf(path: string, request: IncomingMessage): JsonRoute {
     const route = this.#options.routes.get(path);
     if (route === undefined) throw new HttpRefusal(404, "not found");
@@ -162,7 +169,11 @@ class Responder {
   }
 }
 
-/** @throws HttpRefusal, or Error if the client goes away */
+/**
+ * Reads the body of a request, and reserves memory as it grows.
+ *
+ * @throws HttpRefusal if the body is too large, or Error if the client goes away
+ */
 async function readBody(request: IncomingMessage, reserve: Reserve): Promise<Buffer> {
   // One buffer that doubles, because a list of tiny chunks takes far more memory than their bytes.
   let body = Buffer.alloc(0);
@@ -182,7 +193,11 @@ async function readBody(request: IncomingMessage, reserve: Reserve): Promise<Buf
   return body.subarray(0, bytes);
 }
 
-/** @throws HttpRefusal */
+/**
+ * Parses a body as JSON, after estimating how much memory the result takes.
+ *
+ * @throws HttpRefusal if the body has too many values, or isn't JSON
+ */
 function parse(body: Buffer, reserve: Reserve): unknown {
   let values = 1;
   // Each value but the first follows one of these: , [ {

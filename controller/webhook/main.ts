@@ -16,15 +16,16 @@ import { createJsonServer, type JsonServer } from "./json-server.ts";
 import { webhookRoutes } from "./routes.ts";
 import type { FromWebhookProcess, ToWebhookProcess, WebhookSettings } from "./webhook-port.ts";
 
-/** Concurrent list requests to the API server. */
+/** The maximum number of concurrent list requests to the API server. */
 const MAX_REQUESTS = 8;
 
 let server: JsonServer | undefined;
 let connections = 0;
 
-// Limits how far each connection reads ahead, as `listen` does. A passed socket takes no options.
+// Limit how many bytes each connection reads ahead. This must be the process's default, because a
+// socket that another process passes in takes no options.
 setDefaultHighWaterMark(false, CHUNK_BYTES);
-// The controller is gone.
+// The IPC channel closes when the controller, which is the parent process, has ended.
 process.on("disconnect", () => exit(0));
 process.on("message", (message: ToWebhookProcess, socket) => {
   switch (message.kind) {
@@ -77,6 +78,6 @@ function accept(socket: Socket): void {
 }
 
 function report(message: FromWebhookProcess): void {
-  // After an error, the event "disconnect" follows.
+  // A failed send is ignored, because the event "disconnect" follows and ends the process.
   process.send?.(message, () => {});
 }

@@ -11,6 +11,7 @@ import {
 /** Name of the ValidatingWebhookConfiguration, the same as MetalLB's. */
 export const WEBHOOK_CONFIGURATION = "metallb-webhook-configuration";
 
+/** The certificate that the API server must trust, and the Service whose webhooks present it. */
 export interface Registration {
   readonly client: KubeClient;
   /**

@@ -108,7 +108,7 @@ test("whatever is sent, the answer is an answer or a refusal", async () => {
     },
     { requiredKeys: [] },
   );
-  // Few of the others reach the parsers.
+  // Also generate well-formed requests, because few arbitrary ones get as far as the parsers.
   const sound = fc.record({
     uid: fc.constant("u"),
     operation: fc.constantFrom("CREATE", "DELETE"),

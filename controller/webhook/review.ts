@@ -18,8 +18,8 @@ export interface AdmissionRequest {
 }
 
 /**
- * The request is allowed unless there is a `refusal`. The user sees the warnings in either
- * case.
+ * A webhook's decision. The request is allowed unless there is a `refusal`. The user sees the
+ * warnings in either case.
  */
 export interface AdmissionResponse {
   readonly refusal?: string;
@@ -27,7 +27,7 @@ export interface AdmissionResponse {
 }
 
 const ADMISSION = "admission.k8s.io/v1";
-/** The API server cuts longer warnings (characters). */
+/** The maximum length of a warning (characters). The API server may truncate longer ones. */
 const MAX_WARNING = 256;
 
 const text = v.optional(v.string());
@@ -59,7 +59,11 @@ const review = v.object({
   }),
 });
 
-/** @throws ReviewError */
+/**
+ * Extracts the request from the parsed JSON of an AdmissionReview.
+ *
+ * @throws ReviewError if the review is malformed
+ */
 export function decodeAdmissionReview(body: unknown): AdmissionRequest {
   const result = v.safeParse(review, body, { abortEarly: true });
   if (!result.success) {

@@ -1,4 +1,4 @@
-/** What the webhooks answer. */
+/** The HTTP handlers of the validating webhooks and of the conversion webhook. */
 import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import {
   type CustomResource,
@@ -34,7 +34,7 @@ export function webhookRoutes({
   return routes.set(CONVERSION_PATH, async (body) => convert(body));
 }
 
-/** The lists that reviews need. Concurrent reviews share them. */
+/** Lists the stored objects that validation needs. Concurrent reviews share each request. */
 function existingObjects(client: KubeClient, namespace: string): ExistingObjects {
   const readers = new Map<ResourceType<CustomResource>, () => Promise<CustomResource[]>>();
   return {
@@ -54,7 +54,10 @@ function existingObjects(client: KubeClient, namespace: string): ExistingObjects
   };
 }
 
-/** Ends a list when no review waits for it any more, because later reviews wait for its end. */
+/**
+ * The abort signal for a list request. It fires when the API server has given up on the review.
+ * Without it, a list that hangs would block all later reviews, which wait for its end.
+ */
 function deadline(): { readonly signal: AbortSignal } {
   return { signal: AbortSignal.timeout(WEBHOOK_LIMITS.timeoutMs) };
 }

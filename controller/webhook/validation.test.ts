@@ -224,7 +224,7 @@ describe("each refusal names object and field", () => {
     ).toMatchObject({ allowed: true });
   });
 
-  test("many errors are cut to a few", async () => {
+  test("a long list of errors is truncated", async () => {
     const answer = await new Cluster().create(
       "ipaddresspool",
       "new",
@@ -475,7 +475,7 @@ describe("concurrent reviews", () => {
   test.each(["succeeds", "fails"])("don't use an earlier list, which %s", async (outcome) => {
     const cluster = new Cluster();
     const slow = Promise.withResolvers<{ items: []; resourceVersion: string }>();
-    // The first list is that of the pools.
+    // Make the first list request hang, which is the one for the pools.
     const list = vi.spyOn(cluster.client, "list").mockReturnValueOnce(slow.promise);
     const first = cluster.create("bgppeer", "first", peer()).catch(() => undefined);
     await expect.poll(() => list.mock.calls.length).toBeGreaterThan(0);

@@ -26,13 +26,16 @@ import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { sleep, systemClock } from "../../lib/runtime/clock.ts";
 import type { AdmissionRequest, AdmissionResponse } from "./review.ts";
 
-/** Lists from the API server. If one fails, so does the request, and failurePolicy applies. */
+/**
+ * Lists the stored objects that a change is validated against. If a list fails, so does the
+ * webhook's request, and the failurePolicy applies.
+ */
 export interface ExistingObjects {
   /** All objects of the kind in Herald's namespace. */
   list(type: ResourceType<CustomResource>): Promise<readonly CustomResource[]>;
-  /** With their labels and the networks of their pods. */
+  /** All Nodes, reduced to their labels and their pod CIDRs. */
   nodes(): Promise<readonly Node[]>;
-  /** None if the cluster has no such objects. */
+  /** All ServiceCIDRs. The list is empty if the cluster doesn't have that kind. */
   serviceCidrs(): Promise<readonly CustomResource[]>;
 }
 
@@ -48,7 +51,7 @@ interface Validation {
   ) => Promise<AdmissionResponse>;
 }
 
-/** By the path that the API server requests. */
+/** How each kind is validated, by the path of its webhook. */
 export const validations: ReadonlyMap<string, Validation> = new Map<string, Validation>([
   ["/validate-metallb-io-v1beta1-ipaddresspool", { type: ipAddressPools, warnings: poolWarnings }],
   ["/validate-metallb-io-v1beta1-l2advertisement", { type: l2Advertisements }],
@@ -75,9 +78,8 @@ const MAX_ERRORS_SHOWN = 10;
 const WARNING_WITHIN_MS = 2_000;
 
 /**
- * Validates one request.
- *
- * @param namespace Herald's own. Rejects when the existing objects can't be listed.
+ * Decides whether the API server may create, update, or delete an object. The promise rejects if
+ * the existing objects can't be listed. `context.namespace` is Herald's own namespace.
  */
 export async function validate(
   validation: Validation,

@@ -24,12 +24,12 @@ beforeAll(async () => {
 
 class Fixture {
   readonly clock = new FakeClock(Date.now());
-  /** Of all processes that have started. */
+  /** The IDs of all webhook processes that have started. */
   readonly pids: number[] = [];
   readonly errors: string[] = [];
   port = 0;
 
-  /** @param startMs how long the first process seems to need for its start */
+  /** Opens the port. On the fake clock, the first process needs `startMs` for its start. */
   async open(startMs = 0): Promise<WebhookPort> {
     const tls = parseTlsSettings({ minVersion: "", cipherSuites: "", curvePreferences: "" });
     expect.assert(tls.kind === "settings");

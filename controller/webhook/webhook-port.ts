@@ -14,18 +14,18 @@ import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { WEBHOOK_LIMITS } from "./port-limits.ts";
 
 /**
- * The process stops after this time without a connection (milliseconds). So no client can make it
- * start more often.
+ * The webhook process stops after this time without a connection, to save memory (milliseconds). So
+ * no client can make it start more often than once in this time.
  */
 export const IDLE_MS = 30_000;
 /**
- * A process that needs longer to start is never stopped, because a request must not wait long for
- * the next one (milliseconds). The webhooks' timeout is 10 s.
+ * If the webhook process needs longer than this to start, it's never stopped when idle
+ * (milliseconds). Otherwise, requests would wait too long for a start. They time out after 10 s.
  */
 export const QUICK_START_MS = 1_000;
 /** Shortest time before a process that has failed is started again (milliseconds). */
 export const RESTART_MS = 3_000;
-/** With these limits of its heap (MiB), the process takes at most 140 MB during an attack. */
+/** The heap limits of the webhook process (MiB). Under attack, it takes at most 140 MB. */
 const HEAP_LIMITS = ["--max-old-space-size=128", "--max-semi-space-size=4"];
 
 const PROGRAM = new URL(
@@ -33,6 +33,7 @@ const PROGRAM = new URL(
   import.meta.url,
 );
 
+/** The settings that the controller sends to the webhook process when it starts. */
 export interface WebhookSettings {
   /** Herald's own namespace. */
   readonly namespace: string;
@@ -41,21 +42,28 @@ export interface WebhookSettings {
   readonly certificate: IssuedCertificate;
 }
 
-/** The first message is `start`. A `connection` comes with its socket. */
+/**
+ * A message from the controller to the webhook process. The first one is `start`. A `connection`
+ * comes with its socket.
+ */
 export type ToWebhookProcess =
   | { readonly kind: "start"; readonly settings: WebhookSettings }
   | { readonly kind: "certificate"; readonly certificate: IssuedCertificate }
   | { readonly kind: "connection" };
 
-/** `ready` answers `start` and each `connection`. `idle` says that no connection is open. */
+/**
+ * A message from the webhook process to the controller. `ready` answers `start` and each
+ * `connection`. `idle` says that no connection is open.
+ */
 export type FromWebhookProcess = "ready" | "idle";
 
+/** Where a `WebhookPort` listens, and the settings for its process. */
 export interface WebhookPortOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** All addresses of the machine when absent. */
+  /** The address to listen on. If absent, the port is open on all addresses of the machine. */
   readonly host?: string | undefined;
-  /** 0 picks a free one. */
+  /** The TCP port to listen on. 0 picks a free one. */
   readonly port: number;
   readonly settings: WebhookSettings;
 }
@@ -64,9 +72,11 @@ type State =
   | { readonly kind: "stopped" | "failed" }
   | { readonly kind: "starting"; readonly child: ChildProcess; readonly since: number }
   | { readonly kind: "ready"; readonly child: ChildProcess }
-  // One connection at a time, because Node.js would queue any number for a busy process.
+  // The controller is passing a connection to the process. It passes one at a time, because Node.js
+  // would queue any number for a busy process.
   | { readonly kind: "passing"; readonly child: ChildProcess; readonly socket: Socket };
 
+/** Listens on the webhooks' port, and passes connections to an on-demand child process. */
 export class WebhookPort {
   readonly #options: WebhookPortOptions;
   /** Connections that the process doesn't have yet, the oldest first. `listen` limits them. */
@@ -112,13 +122,16 @@ export class WebhookPort {
     return this.#server?.port ?? this.#options.port;
   }
 
-  /** New connections see this certificate; open ones continue. */
+  /** Replaces the certificate for new connections. Open connections continue. */
   setCertificate(certificate: IssuedCertificate): void {
     this.#settings = { ...this.#settings, certificate };
     this.#send({ kind: "certificate", certificate });
   }
 
-  /** With true, an idle process runs too, because a start on a busy node can take many seconds. */
+  /**
+   * Sets whether the process keeps running while it's idle. That matters if a late answer makes the
+   * API server refuse a change, because a start on a busy node can take many seconds.
+   */
   keepRunning(keepsRunning: boolean): void {
     this.#keepsRunning = keepsRunning;
     if (keepsRunning && this.#state.kind === "stopped") this.#start();
@@ -126,7 +139,8 @@ export class WebhookPort {
 
   close(): void {
     this.#stop();
-    // The port closes at once. Node.js never reports that if it has passed on a connection.
+    // The port closes at once. Don't wait for that: Node.js never reports it once the server has
+    // passed a connection to another process.
     void this.#server?.close();
   }
 
@@ -181,7 +195,7 @@ export class WebhookPort {
   #onReady(child: ChildProcess): void {
     const state = this.#state;
     if (state.kind === "starting") this.#onStarted(this.#options.clock.now() - state.since);
-    // This closes only the controller's copy.
+    // The process has the connection now. This closes only the controller's copy of the socket.
     if (state.kind === "passing") state.socket.destroy();
     this.#state = { kind: "ready", child };
     this.#passNext();
@@ -194,7 +208,7 @@ export class WebhookPort {
   }
 
   #onIdle(): void {
-    // In the state "passing", the process didn't know yet of its next connection.
+    // Ignore "idle" in the state "passing": the process sent it before it got its next connection.
     if (this.#state.kind !== "ready" || !this.#startsQuickly) return;
     this.#timer?.cancel();
     this.#timer = this.#options.clock.after(IDLE_MS, () => {

@@ -38,13 +38,17 @@ const POLL_MS = 10_000;
  * program keeps undoing Herald's changes.
  */
 const MIN_PAUSE_MS = 2_000;
-/** Without a registration, the API server rejects all pools, so the pause stays short. */
+/**
+ * Longest time between two checks that fail (milliseconds). It's short, because the API server
+ * can't call the webhooks until it trusts their certificate, and can reject all pools meanwhile.
+ */
 const MAX_PAUSE_MS = 60_000;
 /** How long a certificate is valid, as in MetalLB. */
 const CERTIFICATE_DAYS = 3650;
-/** Most writes of the registration in one check, in case another program keeps changing it. */
+/** The limit on writes of the caBundle in one check, in case another program keeps changing it. */
 const MAX_REGISTRATIONS = 5;
 
+/** The dependencies and settings of `Webhooks`. */
 export interface WebhooksOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -73,6 +77,7 @@ export interface WebhooksOptions {
   readonly issue?: typeof issueCertificate;
 }
 
+/** Serves the admission webhooks, and keeps their certificate valid and registered. */
 export class Webhooks {
   readonly #options: WebhooksOptions;
   #server: WebhookPort | undefined;
@@ -142,7 +147,7 @@ export class Webhooks {
     return certificate !== undefined && isValidAt(certificate, this.#options.clock.wallMs());
   }
 
-  /** Informers for the objects that hold the certificate. */
+  /** Creates the informers for the objects that contain the certificate. */
   #createInformers(): Informer<KubeObject>[] {
     const { client, clock, log, namespace, secretName, hasConversion } = this.#options;
     if (this.#options.certificateFolder !== undefined) return [];
@@ -208,7 +213,10 @@ export class Webhooks {
     return this.#certificate;
   }
 
-  /** Checks again after each write, because another replica may have added its certificate. */
+  /**
+   * Publishes the certificate in the Secret, and writes all replicas' certificates to the caBundle.
+   * It checks again after each write, because another replica may have added its certificate.
+   */
   async #register({ certificatePem }: IssuedCertificate): Promise<void> {
     const { client, log, namespace, serviceName, hasConversion } = this.#options;
     const service = { namespace, name: serviceName };

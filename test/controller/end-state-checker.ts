@@ -6,7 +6,7 @@
 import { CONDITION, NAMESPACE, type World } from "../../controller/scenarios/world-fake.ts";
 import { ipAddressPools, namespaces, type Service, services } from "../../lib/kube/objects.ts";
 
-/** A pool with all of its single addresses. */
+/** A pool whose ranges are expanded into a list of all its addresses. */
 interface CheckedPool {
   readonly name: string;
   readonly members: readonly string[];
@@ -36,7 +36,7 @@ interface IpRequest {
   readonly families: readonly string[];
   readonly preferDualStack: boolean;
   readonly pool: string;
-  /** "unreadable": the Service keeps its address, but gets none. */
+  /** The requested IPs. If they are "unreadable", the Service only keeps what it has. */
   readonly addresses: readonly string[] | "unreadable";
 }
 
@@ -44,14 +44,15 @@ const PREFIX = "metallb.io/";
 const FORMER = "metallb.universe.tf/";
 const OF_POOL = `${PREFIX}ip-allocated-from-pool`;
 
-/** Returns the violated invariants. */
+/** Checks the addresses of all Services and the counters of all pools. Returns a text per error. */
 export function findViolations(world: World): string[] {
   return new EndStateChecker(world).violations();
 }
 
 /**
- * Returns the Services that must keep the addresses that they showed `before`. If one of them can't
- * share its address with `subject`, the Service that just changed, then `subject` must move.
+ * Returns the Services that are allowed to keep the addresses that they had `before`
+ * (`stayOrGetMore`), and those of them that must, because they request nothing else (`stay`). If a
+ * Service can't share its address with `subject`, which just changed, then `subject` must move.
  */
 export function mustKeepAddresses(
   world: World,
@@ -62,8 +63,8 @@ export function mustKeepAddresses(
 }
 
 /**
- * Returns the Services that got an address although a Service that comes first still waits, and
- * could have it. Services that need two addresses don't count.
+ * Returns a text for each Service that got an address out of order: a Service that comes first
+ * still waits, and could have had that address. Services that need two addresses don't count.
  */
 export function findOrderViolations(
   world: World,
@@ -246,7 +247,7 @@ class EndStateChecker {
     return this.#ofServiceWithAddresses(service, request, { shown, says, owner });
   }
 
-  /** Possible reasons of a Service without an address. */
+  /** The reasons that the condition of a Service without an address may correctly give. */
   #whyNone(
     service: Service,
     { families, preferDualStack, pool: named, addresses }: IpRequest,
@@ -424,14 +425,14 @@ function toCheckedPool(name: string, spec: PoolSpec): CheckedPool {
   return { name, members, autoAssign: spec.autoAssign ?? true, allocation: spec.serviceAllocation };
 }
 
-/** The addresses of a pool's entries, one by one. */
+/** Expands the entries of a pool's `spec.addresses` into a list of single addresses. */
 export function poolMembers(addresses: readonly string[]): string[] {
   return addresses.flatMap(expand);
 }
 
 /**
- * Entries are single addresses, `A/32` or `A/128`, and ranges in the last part,
- * `10.0.0.1-10.0.0.3`.
+ * Lists the addresses of one entry of a pool. It supports only `A/32`, `A/128`, and ranges whose
+ * ends differ in the last part, such as `10.0.0.1-10.0.0.3`.
  */
 function expand(entry: string): string[] {
   const [first = "", last = first] = entry.replace(/\/(32|128)$/, "").split("-");
@@ -450,7 +451,7 @@ function isOurs({ spec }: Service): boolean {
   return spec.type === "LoadBalancer" && spec.loadBalancerClass === undefined;
 }
 
-/** The current annotation takes precedence, even if it's empty. */
+/** Reads an annotation. The current prefix wins over the former, even with an empty value. */
 function asked({ annotations }: Service["metadata"], suffix: string): string {
   return annotations?.[PREFIX + suffix] ?? annotations?.[FORMER + suffix] ?? "";
 }
@@ -477,7 +478,7 @@ function ipRequestOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): Ip
   };
 }
 
-/** Services that request an address are served first, and otherwise the older one. */
+/** Whether `a` is served before `b`: first one that requests an IP, else the older one. */
 function comesBefore(a: Service, b: Service): boolean {
   const [aRequests, bRequests] = [a, b].map((service) => {
     const request = ipRequestOf(service);
@@ -504,7 +505,10 @@ export function mayShare(a: Service, b: Service): boolean {
   );
 }
 
-/** Whether the Service can get an IP that the other one has. Only a request mixes backends. */
+/**
+ * Whether the Service can get an IP that `other` has. If their traffic goes to different nodes, the
+ * Service must request that IP, or have it already.
+ */
 function mayJoin(service: Service, other: Service, address: string): boolean {
   const request = ipRequestOf(service);
   const isRequested = typeof request !== "string" && request.addresses.includes(address);

@@ -1,4 +1,4 @@
-/** A cluster for tests with sequences of steps. */
+/** A fake cluster that executes the random steps of the controller's property tests. */
 
 import type { Controller } from "../../controller/assignment/controller.ts";
 import { DelayingClient } from "../../controller/scenarios/delaying-client-fake.ts";
@@ -60,8 +60,9 @@ class KillableClient extends DelayingClient {
 }
 
 /**
- * A cluster, the specs of its Services, and the controller that leads. Only the step "resync"
- * starts a resync, so that none hides a change that a reconciler has missed.
+ * A fake cluster with an active controller, on which a test performs one step after another. The
+ * periodic resync runs only in the step "resync", so that it can't hide a change that a reconciler
+ * has missed.
  */
 export class SequenceCluster {
   readonly world = new World();
@@ -84,7 +85,7 @@ export class SequenceCluster {
     };
   }
 
-  /** A cluster with the pool "p", and a controller that leads. */
+  /** Creates a cluster with the pool "p" and an active controller. */
   static async begin({ hasReporter = false } = {}): Promise<SequenceCluster> {
     const fixture = new SequenceCluster(hasReporter);
     fixture.world.pool("p", [...(LAYOUTS["p"]?.[0] ?? [])]);
@@ -92,7 +93,7 @@ export class SequenceCluster {
     return fixture;
   }
 
-  /** Starts a controller that leads. */
+  /** Starts a new controller as the active replica. */
   async takeOver(): Promise<void> {
     this.#client = new KillableClient(this.world.client);
     this.#client.onPatched = ({ name }, plural, before) =>
@@ -153,14 +154,15 @@ export class SequenceCluster {
   /** Kills the controller. The API server still executes the requests that it has sent. */
   async kill(): Promise<void> {
     if (this.#client !== undefined) this.#client.isDead = true;
-    // A dead process doesn't end its work, so this never resolves if a patch is on its way.
+    // Don't wait for `stop`: a killed controller's patches get no response, so it might never
+    // resolve.
     for (const part of this.#parts) void part.stop();
     this.endDelays();
     await this.world.settle(100);
     await this.takeOver();
   }
 
-  /** Ends all delays. */
+  /** Makes the API server answer normally again: without delays, and without lost responses. */
   endDelays(): void {
     this.#client?.release();
     if (this.#client !== undefined) this.#client.answersToLose = 0;
@@ -243,7 +245,7 @@ export class SequenceCluster {
     return mayShare(this.world.get(name), this.world.get(other));
   }
 
-  /** Deletes the later ones by name of pools that overlap. Returns how many it deleted. */
+  /** Deletes each pool that overlaps one with an earlier name. Returns how many it deleted. */
   dropOverlappingPools(): number {
     const before = this.world.client.peekAll(ipAddressPools).length;
     const taken = new Set<string>();
@@ -395,7 +397,7 @@ function apply(service: Service, given: Shape): void {
   }
 }
 
-/** Changes by others to the controller's annotations and conditions. */
+/** Edits the controller's annotation or the conditions of a Service, as another program might. */
 function mark(
   service: Service,
   what: "noAnnotation" | "otherPool" | "othersCondition" | "otherReason",
@@ -407,7 +409,7 @@ function mark(
       delete service.metadata.annotations?.[ANNOTATION];
       return;
     case "otherPool":
-      // On a Service of another class, this would be the mark of another installation.
+      // On a Service of another class, this annotation would belong to another installation.
       if (isLoadBalancer(service)) {
         service.metadata.annotations = { ...service.metadata.annotations, [ANNOTATION]: "q" };
       }

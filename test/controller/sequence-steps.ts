@@ -20,7 +20,10 @@ import {
   serviceL2Statuses,
 } from "../../lib/kube/objects.ts";
 
-/** Layouts by pool. Those of `r` and `s` overlap with some of `p`. */
+/**
+ * For each pool name, the values that its `spec.addresses` can have. Those of the pools `r` and `s`
+ * overlap with some of `p`.
+ */
 export const LAYOUTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   p: [
     ["10.0.0.1-10.0.0.2", "fd00::1/128"],
@@ -78,15 +81,16 @@ const anyShape = fc.record({
     "10.0.0.1,10.0.0.2",
   ),
   specIp: fc.constantFrom(undefined, undefined, undefined, undefined, "10.0.0.1", "10.0.1.1"),
-  // With MetalLB's former prefix. Undefined means no annotation.
+  // The same annotations with the former prefix, metallb.universe.tf. Undefined means no
+  // annotation.
   formerKey: fc.constantFrom(undefined, undefined, undefined, "k", "j", ""),
   formerPool: fc.constantFrom(undefined, undefined, undefined, "p", "q", ""),
   formerIps: fc.constantFrom(undefined, undefined, undefined, undefined, "10.0.0.1", "garbage", ""),
-  // With the current prefix, an empty annotation is written instead of none. It hides the former
-  // one.
+  // If true, an empty value above is written as an empty annotation, instead of none. That hides
+  // the annotation with the former prefix.
   presentThoughEmpty: fc.constantFrom(false, false, true),
 });
-/** The request of a Service. */
+/** The random settings of a test Service: its IP families, ports, labels, and annotations. */
 export type Shape = typeof anyShape extends fc.Arbitrary<infer S> ? S : never;
 
 /** A Service that takes any IPv4 address. */
@@ -106,7 +110,7 @@ export const PLAIN: Shape = {
   formerIps: undefined,
   presentThoughEmpty: false,
 };
-// Services wait for each other only if many want the same address.
+// Plain Services get extra weight, because Services must compete for addresses before any waits.
 const shape = fc.oneof(
   { weight: 2, arbitrary: anyShape },
   { weight: 1, arbitrary: fc.constant(PLAIN) },
@@ -132,7 +136,7 @@ const poolShape = fc.record({
     },
   ),
 });
-/** The spec of a pool. */
+/** The random settings of a test pool. `layout` picks its addresses from `LAYOUTS`. */
 export type PoolShape = typeof poolShape extends fc.Arbitrary<infer S> ? S : never;
 
 const names = fc.constantFrom(...NAMES);
@@ -228,7 +232,7 @@ const events = [
 const waits = (...times: number[]): fc.Arbitrary<{ kind: "wait"; ms: number }> =>
   fc.record({ kind: fc.constant("wait"), ms: fc.constantFrom(...times) });
 const resync = fc.record({ kind: fc.constant("resync" as const) });
-/** The Service gets an external IP, or else another class, with this IP in its status. */
+/** A step that uses an IP without Herald: in `externalIPs`, or in the status of another class. */
 const use = fc.record({
   kind: fc.constant("use" as const),
   name: names,
@@ -236,14 +240,14 @@ const use = fc.record({
   isExternal: fc.boolean(),
 });
 
-/** A field that an object has in one of three cases. */
+/** Generates an optional field: one of the values in a third of all cases, and else undefined. */
 function sometimes<T>(...values: T[]): fc.Arbitrary<T | undefined> {
   return fc.constantFrom<T | undefined>(
     ...values.flatMap((value) => [undefined, undefined, value]),
   );
 }
 
-/** Creates or replaces one of these objects. */
+/** Generates steps that create or replace an object of this type. */
 function put(
   type: ResourceType<KubeObject>,
   metadata: fc.Arbitrary<ObjectMeta>,
@@ -323,7 +327,7 @@ const peer = fc.constantFrom(1, 2).chain((router) =>
   }),
 );
 
-/** Deletes one of the objects of a kind, if there is any. */
+/** Generates steps that delete an object of one of these types, if there is any. */
 function drop(...types: ResourceType<KubeObject>[]): fc.Arbitrary<Drop> {
   return fc.record({
     kind: fc.constant("drop"),
@@ -333,7 +337,7 @@ function drop(...types: ResourceType<KubeObject>[]): fc.Arbitrary<Drop> {
 }
 type Drop = { kind: "drop"; type: ResourceType<KubeObject>; index: number };
 
-/** A Service that gets an address of the first pool, and often shares it. */
+/** Generates steps that create a Service with an IP of the first pool, often a shared one. */
 function announced(name: (typeof NAMES)[number], port: number): typeof replace {
   const varying = fc.record({
     key: fc.constantFrom("k", "k", ""),
@@ -387,9 +391,9 @@ const faults = [
   { weight: 6, arbitrary: waits(0, 5, 300) },
 ] as const;
 
-/** One event without failures. */
+/** Generates one change of the cluster, or a clean restart of the controller, but never a fault. */
 export const stepWithoutFaults = fc.oneof(...events);
-/** One event, a failure, or a pause. */
+/** Generates any step: a change of the cluster, a fault, or a wait. */
 export const step = fc.oneof(...events, ...faults);
 
 /** An event that matters for the announcement of the Services a, b, and c. */
@@ -415,7 +419,7 @@ const announcementStep = fc.oneof(
   { weight: 8, arbitrary: waits(30, 3_000, 3_000, 40_000) },
 );
 
-/** Three Services with pods and advertisements, and then some events. */
+/** Generates a history: three Services with pods and advertisements, and then random changes. */
 export const announcementHistory: fc.Arbitrary<Step[]> = fc
   .tuple(
     fc.tuple(announced("a", 80), announced("b", 81), announced("c", 82)),
@@ -426,4 +430,5 @@ export const announcementHistory: fc.Arbitrary<Step[]> = fc
   )
   .map((parts) => parts.flat());
 
+/** One event in a test's cluster, such as a new Service, a failed request, or a wait. */
 export type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
