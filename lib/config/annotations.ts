@@ -49,12 +49,12 @@ export const ANNOTATIONS_READ: readonly string[] = [
   LEGACY_IP_ALLOCATED_FROM_POOL,
 ];
 
-/** The requests in a Service's annotations, as written; absent when the annotation is. */
+/** The requests in a Service's annotations, as written; undefined without the annotation. */
 export interface ServiceAnnotations {
-  readonly addressPool?: string;
+  readonly addressPool: string | undefined;
   /** The requested IPs, separated by commas. The text isn't validated here. */
-  readonly loadBalancerIps?: string;
-  readonly allowSharedIp?: string;
+  readonly loadBalancerIps: string | undefined;
+  readonly allowSharedIp: string | undefined;
   /**
    * Full keys of the annotations above that use the deprecated prefix. Each one leads to a
    * deprecatedAnnotation event.
@@ -70,13 +70,12 @@ export function readServiceAnnotations(
   metadata: Pick<ObjectMeta, "annotations">,
 ): ServiceAnnotations {
   const annotations = metadata.annotations ?? {};
-  const addressPool = read(annotations, ADDRESS_POOL);
-  const loadBalancerIps = read(annotations, LOAD_BALANCER_IPS);
-  const allowSharedIp = read(annotations, ALLOW_SHARED_IP);
+  const read = (suffix: string): string | undefined =>
+    annotations[ANNOTATION_PREFIX + suffix] ?? annotations[LEGACY_ANNOTATION_PREFIX + suffix];
   return {
-    ...(addressPool === undefined ? {} : { addressPool }),
-    ...(loadBalancerIps === undefined ? {} : { loadBalancerIps }),
-    ...(allowSharedIp === undefined ? {} : { allowSharedIp }),
+    addressPool: read(ADDRESS_POOL),
+    loadBalancerIps: read(LOAD_BALANCER_IPS),
+    allowSharedIp: read(ALLOW_SHARED_IP),
     legacyKeys: REQUESTS.map((suffix) => LEGACY_ANNOTATION_PREFIX + suffix).filter((key) =>
       Object.hasOwn(annotations, key),
     ),
@@ -91,13 +90,6 @@ export function allocatedFromPoolOf({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {
   return annotations[IP_ALLOCATED_FROM_POOL] ?? annotations[LEGACY_IP_ALLOCATED_FROM_POOL];
-}
-
-function read(annotations: Readonly<Record<string, string>>, suffix: string): string | undefined {
-  const key = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX]
-    .map((prefix) => prefix + suffix)
-    .find((candidate) => Object.hasOwn(annotations, candidate));
-  return key === undefined ? undefined : annotations[key];
 }
 
 /**

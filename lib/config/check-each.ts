@@ -6,13 +6,7 @@
 import { compareText } from "../compare-text.ts";
 import type { Condition, CustomResource } from "../kube/objects.ts";
 import { type FieldError, isSameConfig } from "./config.ts";
-import { FieldErrors } from "./field-errors.ts";
-
-/** The parts of a resource that a reader needs. */
-interface ResourceInput {
-  readonly name: string;
-  readonly spec: unknown;
-}
+import { FieldErrors, type ResourceInput } from "./field-errors.ts";
 
 /** The resources of one kind that `checkEach` validates, and the functions that know this kind. */
 export interface CheckOptions<T> {

@@ -47,8 +47,14 @@ export class FieldErrors {
   }
 }
 
+/** The parts of a resource that a reader needs. */
+export interface ResourceInput {
+  readonly name: string;
+  readonly spec: unknown;
+}
+
 /** A JSON object whose fields haven't been read yet. */
-export type JsonObject = Readonly<Record<string, unknown>>;
+type JsonObject = Readonly<Record<string, unknown>>;
 
 /** A field and its path. Its errors go to `errors`. */
 export interface Field {
@@ -63,25 +69,27 @@ export type Fields = (name: string) => Field;
 
 /** The fields of a resource's spec. An absent spec counts as empty. */
 export function readSpec(resource: { readonly spec: unknown }, errors: FieldErrors): Fields {
-  const parent: Field = { value: resource.spec, path: "spec", errors };
-  const spec = readObject(parent) ?? {};
-  return (name) => fieldOf(spec, name, parent);
+  return readFields({ value: resource.spec, path: "spec", errors });
 }
 
 /**
- * The field `name` of an object. Its value is undefined if the object lacks it, or only inherits
- * it.
+ * The fields of an object. If it's absent, it counts as empty. So does a value of another type,
+ * which is an error.
  */
-export function fieldOf(
-  object: JsonObject,
-  name: string,
-  parent: { readonly path: string; readonly errors: FieldErrors },
-): Field {
-  return {
+export function readFields(field: Field): Fields {
+  return fieldsOf(readObject(field) ?? {}, field);
+}
+
+/**
+ * The fields of `object`, which is the value of `parent`. A field's value is undefined if the
+ * object lacks it, or only inherits it.
+ */
+export function fieldsOf(object: JsonObject, parent: Field): Fields {
+  return (name) => ({
     value: Object.hasOwn(object, name) ? object[name] : undefined,
     path: `${parent.path}.${name}`,
     errors: parent.errors,
-  };
+  });
 }
 
 /** Whether a field is missing or null. */
@@ -99,26 +107,27 @@ export function readObject(field: Field): JsonObject | undefined {
   return undefined;
 }
 
-/** Like readObject, but the field is required. */
-export function readRequiredObject(field: Field): JsonObject | undefined {
+/** The fields of a required object. For any other value, adds an error and returns undefined. */
+export function readRequiredFields(field: Field): Fields | undefined {
   if (isAbsent(field.value)) field.errors.add(field.path, "must be an object, not null");
-  return readObject(field);
+  const object = readObject(field);
+  return object && fieldsOf(object, field);
 }
 
 /**
- * The elements of a list as fields. Empty if it's absent. Another type, or more than `maxEntries`
+ * The elements of a list as fields. Empty if it's absent. Another type, or more than `MAX_ENTRIES`
  * elements, is an error.
  */
-export function readList(field: Field, maxEntries = MAX_ENTRIES): Field[] {
+export function readList(field: Field): Field[] {
   if (isAbsent(field.value)) return [];
   if (!Array.isArray(field.value)) {
     field.errors.add(field.path, `must be a list, not ${typeName(field.value)}`);
     return [];
   }
-  if (field.value.length > maxEntries) {
+  if (field.value.length > MAX_ENTRIES) {
     field.errors.add(
       field.path,
-      `has ${field.value.length} entries, but at most ${maxEntries} are allowed`,
+      `has ${field.value.length} entries, but at most ${MAX_ENTRIES} are allowed`,
     );
     return [];
   }

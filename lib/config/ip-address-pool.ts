@@ -1,8 +1,9 @@
 /** Reads IPAddressPool resources. */
+import type { CustomResource } from "../kube/objects.ts";
 import { AddressError, formatIpRange, parseIpRange, type IpRange } from "../net/ip-address.ts";
 import { isSameConfig, type Pool, type ServiceAllocation } from "./config.ts";
 import {
-  fieldOf,
+  fieldsOf,
   isAbsent,
   readSpec,
   readBoolean,
@@ -12,16 +13,14 @@ import {
   readString,
   readUniqueStrings,
   type Field,
-  type FieldErrors,
+  FieldErrors,
+  type ResourceInput,
 } from "./field-errors.ts";
 import { readSelectors } from "./label-selector.ts";
 import { RangeSet } from "./range-set.ts";
 
 /** Reads the spec of a pool, and adds errors to `errors`. */
-export function readIpAddressPool(
-  object: { readonly name: string; readonly spec: unknown },
-  errors: FieldErrors,
-): Pool {
+export function readIpAddressPool(object: ResourceInput, errors: FieldErrors): Pool {
   const field = readSpec(object, errors);
   const ranges = readAddresses(field("addresses"));
   const serviceAllocation = readServiceAllocation(field("serviceAllocation"));
@@ -32,6 +31,12 @@ export function readIpAddressPool(
     avoidBuggyIps: readBoolean(field("avoidBuggyIPs"), false),
     ...(serviceAllocation === undefined ? {} : { serviceAllocation }),
   };
+}
+
+/** The valid ranges in the spec of a pool, whatever errors it has. */
+export function validRangesOf({ metadata: { name }, spec }: CustomResource): readonly IpRange[] {
+  const ignored = new FieldErrors({ kind: "IPAddressPool", name });
+  return readIpAddressPool({ name, spec }, ignored).ranges;
 }
 
 /**
@@ -102,13 +107,11 @@ function readRange(field: Field): IpRange | undefined {
 function readServiceAllocation(field: Field): ServiceAllocation | undefined {
   const object = readObject(field);
   if (object === undefined) return undefined;
+  const allocation = fieldsOf(object, field);
   return {
-    priority: readInteger(fieldOf(object, "priority", field)) ?? 0,
-    namespaces: readUniqueStrings(fieldOf(object, "namespaces", field), "namespaces"),
-    namespaceSelectors: readSelectors(
-      fieldOf(object, "namespaceSelectors", field),
-      "namespaceSelectors",
-    ),
-    serviceSelectors: readSelectors(fieldOf(object, "serviceSelectors", field), "serviceSelectors"),
+    priority: readInteger(allocation("priority")) ?? 0,
+    namespaces: readUniqueStrings(allocation("namespaces"), "namespaces"),
+    namespaceSelectors: readSelectors(allocation("namespaceSelectors"), "namespaceSelectors"),
+    serviceSelectors: readSelectors(allocation("serviceSelectors"), "serviceSelectors"),
   };
 }

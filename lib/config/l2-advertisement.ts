@@ -1,17 +1,17 @@
 /** Reads L2Advertisement resources. */
 import type { L2Advertisement, Labels, PreferredNodes } from "./config.ts";
 import {
-  fieldOf,
   readInteger,
   readList,
   readSpec,
   isAbsent,
-  readRequiredObject,
+  readRequiredFields,
   readStrings,
   readUniqueStrings,
   type Field,
   type FieldErrors,
   type Fields,
+  type ResourceInput,
 } from "./field-errors.ts";
 import { readSelector, readSelectors, selectorMatches } from "./label-selector.ts";
 
@@ -26,7 +26,7 @@ export interface SelectablePool {
 
 /** Reads the spec of an advertisement, and adds errors to `errors`. */
 export function readL2Advertisement(
-  object: { readonly name: string; readonly spec: unknown },
+  object: ResourceInput,
   errors: FieldErrors,
   pools: readonly SelectablePool[],
 ): L2Advertisement {
@@ -69,10 +69,10 @@ export function readPools<T extends SelectablePool>(field: Fields, pools: readon
 
 function readPreferredNodes(field: Field): PreferredNodes[] {
   return readList(field).flatMap((element) => {
-    const object = readRequiredObject(element);
-    if (object === undefined) return [];
-    const weight = readWeight(fieldOf(object, "weight", element));
-    const preference = readSelector(fieldOf(object, "preference", element));
+    const entry = readRequiredFields(element);
+    if (entry === undefined) return [];
+    const weight = readWeight(entry("weight"));
+    const preference = readSelector(entry("preference"));
     return weight === undefined || preference === undefined ? [] : [{ weight, preference }];
   });
 }

@@ -5,13 +5,11 @@
  */
 import type { LabelRequirement, LabelSelector, Labels } from "./config.ts";
 import {
-  fieldOf,
   readList,
   readObject,
-  readRequiredObject,
+  readRequiredFields,
   readString,
   type Field,
-  type JsonObject,
 } from "./field-errors.ts";
 
 /** Maximum length of a label's name and value in Kubernetes. */
@@ -81,11 +79,11 @@ export function readSelectors(field: Field, what: string): LabelSelector[] {
 
 /** Reads one label selector. If it's invalid, adds errors and returns undefined. */
 export function readSelector(field: Field): LabelSelector | undefined {
-  const object = readRequiredObject(field);
-  if (object === undefined) return undefined;
+  const selector = readRequiredFields(field);
+  if (selector === undefined) return undefined;
   const before = field.errors.list.length;
-  const matchLabels = readMatchLabels(fieldOf(object, "matchLabels", field));
-  const matchExpressions = readRequirements(fieldOf(object, "matchExpressions", field));
+  const matchLabels = readMatchLabels(selector("matchLabels"));
+  const matchExpressions = readRequirements(selector("matchExpressions"));
   return field.errors.list.length === before ? { matchLabels, matchExpressions } : undefined;
 }
 
@@ -109,8 +107,7 @@ function readMatchLabels(field: Field): Record<string, string> {
 function readRequirements(field: Field): LabelRequirement[] {
   const requirements = new Map<string, LabelRequirement>();
   for (const element of readList(field)) {
-    const object = readRequiredObject(element);
-    const requirement = object === undefined ? undefined : readRequirement(element, object);
+    const requirement = readRequirement(element);
     if (requirement === undefined) continue;
     const text = requirementText(requirement);
     if (requirements.has(text)) {
@@ -124,13 +121,15 @@ function readRequirements(field: Field): LabelRequirement[] {
   return [...requirements.values()];
 }
 
-function readRequirement(field: Field, object: JsonObject): LabelRequirement | undefined {
-  const keyField = fieldOf(object, "key", field);
+function readRequirement(field: Field): LabelRequirement | undefined {
+  const requirement = readRequiredFields(field);
+  if (requirement === undefined) return undefined;
+  const keyField = requirement("key");
   const key = readString(keyField);
   if (key !== undefined) checkLabelKey(keyField, key);
-  const operatorField = fieldOf(object, "operator", field);
+  const operatorField = requirement("operator");
   const operator = readString(operatorField);
-  const valuesField = fieldOf(object, "values", field);
+  const valuesField = requirement("values");
   const values = new Set<string>();
   for (const element of readList(valuesField)) {
     const value = readString(element);

@@ -2,8 +2,7 @@
  * Finds pools that overlap the pod CIDRs or the Service CIDRs. External traffic never reaches a
  * Service with such an address.
  */
-import { FieldErrors } from "../config/field-errors.ts";
-import { readIpAddressPool } from "../config/ip-address-pool.ts";
+import { validRangesOf } from "../config/ip-address-pool.ts";
 import type { CustomResource, Node } from "../kube/objects.ts";
 import { AddressError, parseCidr, rangesOverlap } from "../net/ip-address.ts";
 
@@ -19,13 +18,10 @@ export interface ClusterNetworks {
  * overlaps none.
  */
 export function clusterNetworkOf(
-  { metadata: { name }, spec }: CustomResource,
+  pool: CustomResource,
   { nodes, serviceCidrs }: ClusterNetworks,
 ): { readonly message: string; readonly nextStep: string } | undefined {
-  const { ranges } = readIpAddressPool(
-    { name, spec },
-    new FieldErrors({ kind: "IPAddressPool", name }),
-  );
+  const ranges = validRangesOf(pool);
   const isInside = (cidr: string): boolean => {
     try {
       const network = parseCidr(cidr);

@@ -5,6 +5,7 @@ import {
   readBoolean,
   readInteger,
   readSpec,
+  type ResourceInput,
 } from "../field-errors.ts";
 
 /** A validated BFDProfile: the parameters of a BFD session, with defaults for missing fields. */
@@ -38,10 +39,7 @@ const MULTIPLIER: Bounds = { min: 2, max: 255, absent: 3 };
 const TTL: Bounds = { min: 1, max: 254, absent: 1 };
 
 /** Reads the spec of a profile. An invalid field adds an error and gets its default. */
-export function readBfdProfile(
-  object: { readonly name: string; readonly spec: unknown },
-  errors: FieldErrors,
-): BfdProfile {
+export function readBfdProfile(object: ResourceInput, errors: FieldErrors): BfdProfile {
   const field = readSpec(object, errors);
   const number = (name: string, bounds: Bounds): number => readBounded(field(name), bounds);
   // Herald sends no echo packets, but reports an invalid interval as MetalLB does.

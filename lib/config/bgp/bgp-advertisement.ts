@@ -13,11 +13,12 @@ import {
   readUniqueStrings,
   type Field,
   type FieldErrors,
+  type ResourceInput,
 } from "../field-errors.ts";
 import { readPools, type SelectablePool } from "../l2-advertisement.ts";
 import { readSelectors } from "../label-selector.ts";
 import {
-  formatCommunity,
+  distinctCommunities,
   looksLikeValue,
   readCommunityValue,
   type BgpCommunity,
@@ -81,7 +82,7 @@ const MAX_COMMUNITIES = 63;
 
 /** Reads the spec of an advertisement, and adds errors to `errors`. */
 export function readBgpAdvertisement(
-  object: { readonly name: string; readonly spec: unknown },
+  object: ResourceInput,
   errors: FieldErrors,
   context: AdvertisementContext,
 ): BgpAdvertisement {
@@ -165,7 +166,7 @@ function readUpTo(max: number, field: Field, what: string): number {
 
 function readCommunities(field: Field, names: CommunityNames | undefined): BgpCommunity[] {
   const seen = new Set<string>();
-  const communities = new Map<string, BgpCommunity>();
+  const listed: BgpCommunity[] = [];
   for (const element of readList(field)) {
     const text = readString(element);
     if (text === undefined) continue;
@@ -176,7 +177,7 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
     const community =
       names?.get(text) ?? (looksLikeValue(text) ? readCommunityValue(element) : undefined);
     if (community !== undefined) {
-      communities.set(formatCommunity(community), community);
+      listed.push(community);
     } else if (names !== undefined && !looksLikeValue(text)) {
       element.errors.addConflict(
         element.path,
@@ -184,34 +185,26 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
       );
     }
   }
-  if (communities.size > MAX_COMMUNITIES) {
+  const communities = distinctCommunities(listed);
+  if (communities.length > MAX_COMMUNITIES) {
     field.errors.add(
       field.path,
-      `${communities.size} communities: a route can have at most ${MAX_COMMUNITIES}`,
+      `${communities.length} communities: a route can have at most ${MAX_COMMUNITIES}`,
     );
   }
-  return [...communities.entries()]
-    .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .map(([, community]) => community);
+  return communities;
 }
 
 /** Prefix length of the largest CIDR when the range is split into as few CIDRs as possible. */
 export function shortestPrefix(range: IpRange): number {
-  const bits = familyBits(range.family);
-  let largest = 0n;
-  let first = range.first;
-  while (first <= range.last) {
-    // Find the largest aligned block that starts here and ends within the range.
-    let hostBits = 0n;
-    while (hostBits < bits && isBlockWithin(first, hostBits + 1n, range)) hostBits++;
-    if (hostBits > largest) largest = hostBits;
-    first += 1n << hostBits;
-  }
-  return Number(bits - largest);
+  let length = 0;
+  while (!hasAggregate(range, length)) length++;
+  return length;
 }
 
-/** Whether a CIDR with this many host bits can start at `first` and end within the range. */
-function isBlockWithin(first: bigint, hostBits: bigint, range: IpRange): boolean {
-  const size = 1n << hostBits;
-  return first % size === 0n && first + size - 1n <= range.last;
+/** Whether the range contains a whole prefix of this length. */
+export function hasAggregate({ family, first, last }: IpRange, length: number): boolean {
+  const size = 1n << (familyBits(family) - BigInt(length));
+  const start = ((first + size - 1n) / size) * size;
+  return start + size - 1n <= last;
 }

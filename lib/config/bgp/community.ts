@@ -3,14 +3,15 @@
  * two 16-bit halves, `65535:65282` (RFC 1997). Large communities have three 32-bit numbers,
  * `large:1:2:3` (RFC 8092).
  */
+import { compareText } from "../../compare-text.ts";
 import {
-  fieldOf,
   readList,
   readSpec,
-  readRequiredObject,
+  readRequiredFields,
   readString,
   type Field,
   type FieldErrors,
+  type ResourceInput,
 } from "../field-errors.ts";
 
 /** The syntax of each kind: a prefix, how many numbers follow, and their maximum. */
@@ -35,6 +36,12 @@ export function formatCommunity({ kind, numbers }: BgpCommunity): string {
   return KINDS[kind].prefix + numbers.join(":");
 }
 
+/** The communities without duplicates, sorted by their text. */
+export function distinctCommunities(communities: readonly BgpCommunity[]): BgpCommunity[] {
+  const byText = new Map(communities.map((community) => [formatCommunity(community), community]));
+  return [...byText].sort(([a], [b]) => compareText(a, b)).map(([, community]) => community);
+}
+
 /** Whether an entry of an advertisement is a value, and not the name of a community. */
 export function looksLikeValue(text: string): boolean {
   return text.includes(":");
@@ -44,18 +51,15 @@ export function looksLikeValue(text: string): boolean {
 export type CommunityNames = ReadonlyMap<string, BgpCommunity>;
 
 /** Reads the names in a Community. Adds invalid values and duplicate names to `errors`. */
-export function readCommunity(
-  object: { readonly spec: unknown },
-  errors: FieldErrors,
-): CommunityNames {
+export function readCommunity(object: ResourceInput, errors: FieldErrors): CommunityNames {
   const names = new Map<string, BgpCommunity>();
   const field = readSpec(object, errors);
   for (const element of readList(field("communities"))) {
-    const entry = readRequiredObject(element);
+    const entry = readRequiredFields(element);
     if (entry === undefined) continue;
-    const nameField = fieldOf(entry, "name", element);
+    const nameField = entry("name");
     const name = readString(nameField);
-    const value = readCommunityValue(fieldOf(entry, "value", element));
+    const value = readCommunityValue(entry("value"));
     if (name === undefined || value === undefined) continue;
     if (name === "") {
       errors.add(nameField.path, "must not be empty");

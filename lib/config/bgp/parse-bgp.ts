@@ -6,7 +6,7 @@ import type { CustomResource } from "../../kube/objects.ts";
 import { checkEach, type CheckResult } from "../check-each.ts";
 import { configText, type Labels, type LabelSelector, type ParseResult } from "../config.ts";
 import { FieldErrors, readSpec } from "../field-errors.ts";
-import { readIpAddressPool } from "../ip-address-pool.ts";
+import { validRangesOf } from "../ip-address-pool.ts";
 import { matchesAny, readSelectors } from "../label-selector.ts";
 import { withDeletedPools } from "../parse-config.ts";
 import { readBfdProfile, type BfdProfile } from "./bfd-profile.ts";
@@ -131,10 +131,9 @@ function checkCommunities(objects: readonly CustomResource[]): CheckResult<Commu
   });
 }
 
-function advertisedPool({ metadata: { name, labels }, spec }: CustomResource): AdvertisedPool {
-  const ignored = new FieldErrors({ kind: "IPAddressPool", name });
-  const { ranges } = readIpAddressPool({ name, spec }, ignored);
-  return { name, labels, ranges };
+function advertisedPool(pool: CustomResource): AdvertisedPool {
+  const { name, labels } = pool.metadata;
+  return { name, labels, ranges: validRangesOf(pool) };
 }
 
 function checkAdvertisements(
