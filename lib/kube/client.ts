@@ -132,9 +132,9 @@ export function retryAfterMs(error: unknown): number {
 /** Which objects a list request returns, and how. */
 export interface ListOptions {
   /** Lists only this namespace. If absent, lists all namespaces. */
-  readonly namespace?: string;
-  readonly labelSelector?: string;
-  readonly fieldSelector?: string;
+  readonly namespace?: string | undefined;
+  readonly labelSelector?: string | undefined;
+  readonly fieldSelector?: string | undefined;
   /** Called for each object as it arrives, so that the parts that it removes don't pile up. */
   readonly transform?: (object: KubeObject) => KubeObject;
   /** Cancels the request, which frees its place among the requests in flight. */

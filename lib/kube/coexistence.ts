@@ -28,10 +28,9 @@ export async function findMetalLb(
   client: Pick<KubeClient, "list">,
   namespace: string | undefined,
 ): Promise<Pod | undefined> {
-  const scope = namespace === undefined ? {} : { namespace };
   const lists = await Promise.all(
     metalLbSelectors("controller").map((labelSelector) =>
-      client.list(pods, { ...scope, labelSelector }),
+      client.list(pods, { namespace, labelSelector }),
     ),
   );
   return lists.flatMap(({ items }) => items).find((pod) => !isTerminated(pod) && isMetalLb(pod));

@@ -2,7 +2,7 @@
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { messageOf } from "../../error-message.ts";
 import { nonEmpty } from "../../non-empty.ts";
-import { systemRandom, type Random } from "../../runtime/random.ts";
+import { systemRandom } from "../../runtime/random.ts";
 import {
   isUnanswered,
   type KubeClient,
@@ -33,7 +33,6 @@ export interface KubeConfigSource {
 
 /** The server, credentials, and limits of an API client. */
 export interface KubeClientOptions extends HttpTransportOptions {
-  readonly random?: Random;
   /** Timeout of a request, and of the start of a watch. 10,000 ms by default. */
   readonly requestTimeoutMs?: number;
   /** The maximum number of concurrent requests, without watches. 16 by default. */
@@ -63,6 +62,8 @@ export interface HttpClient extends KubeClient {
 const WATCH_SECONDS = 300;
 /** A watch that outlasts its timeout by this time is considered hung, for example in a proxy. */
 const WATCH_GRACE_SECONDS = 30;
+/** The headers of a request whose body is JSON. */
+const JSON_HEADERS = { "content-type": "application/json" };
 /** Maximum number of objects in one page of a list. */
 const PAGE_SIZE = 500;
 /**
@@ -98,16 +99,6 @@ export function createKubeClient(options: KubeClientOptions): HttpClient {
   return new HttpKubeClient(options, new HttpTransport(options));
 }
 
-interface WriteRequest {
-  readonly method: "POST" | "PATCH" | "DELETE";
-  readonly path: string;
-  readonly query?: Readonly<Record<string, string | undefined>>;
-  /** JSON by default. */
-  readonly contentType?: string;
-  readonly body: string;
-  readonly timeoutMs?: number | undefined;
-}
-
 interface ListResponse {
   readonly metadata?: { readonly resourceVersion?: string; readonly continue?: string };
   readonly items?: readonly KubeObject[];
@@ -117,7 +108,6 @@ class HttpKubeClient implements HttpClient {
   readonly #options: KubeClientOptions;
   readonly #transport: HttpTransport;
   readonly #limiter: RequestLimiter;
-  readonly #random: Random;
   readonly #requestTimeoutMs: number;
   readonly #watchIdleMs: number;
 
@@ -125,7 +115,6 @@ class HttpKubeClient implements HttpClient {
     this.#options = options;
     this.#transport = transport;
     this.#limiter = new RequestLimiter(options.maxInFlight ?? 16);
-    this.#random = options.random ?? systemRandom;
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 10_000;
     this.#watchIdleMs = options.watchIdleMs ?? 150_000;
   }
@@ -190,7 +179,7 @@ class HttpKubeClient implements HttpClient {
     options: WatchOptions,
   ): AsyncGenerator<WatchEvent<T>> {
     const { signal, resourceVersion, transform = unchanged } = options;
-    const timeoutSeconds = Math.floor(WATCH_SECONDS * (1 + this.#random.next()));
+    const timeoutSeconds = Math.floor(WATCH_SECONDS * (1 + systemRandom.next()));
     const query = {
       ...selection(options),
       watch: "1",
@@ -252,11 +241,8 @@ class HttpKubeClient implements HttpClient {
 
   create<T extends KubeObject>(type: ResourceType<T>, object: T): Promise<T> {
     const body = JSON.stringify({ ...object, apiVersion: apiVersionOf(type), kind: type.kind });
-    return this.#write<T>({
-      method: "POST",
-      path: collectionPath(type, object.metadata.namespace),
-      body,
-    });
+    const path = collectionPath(type, object.metadata.namespace);
+    return this.#json<T>({ method: "POST", path, headers: JSON_HEADERS, body });
   }
 
   patch<T extends KubeObject>(
@@ -271,25 +257,20 @@ class HttpKubeClient implements HttpClient {
       dryRun: options.dryRun === true ? "All" : undefined,
       force: apply && options.force === true ? "true" : undefined,
     };
-    const path = objectPath(type, name, options.subresource);
+    const path = objectPath(type, name, options.subresource) + queryOf(query);
+    const headers = { "content-type": patchTypes[options.type ?? "merge"] };
     // Server-side apply needs the kind and the name in the body.
     const identity = { apiVersion: apiVersionOf(type), kind: type.kind };
     const metadata = { ...Reflect.get(patch, "metadata"), ...name };
     const body = JSON.stringify(apply ? { ...identity, ...patch, metadata } : patch);
-    return this.#write<T>({
-      method: "PATCH",
-      path,
-      query,
-      contentType: patchTypes[options.type ?? "merge"],
-      body,
-      timeoutMs: options.timeoutMs,
-    });
+    return this.#json<T>({ method: "PATCH", path, headers, body }, options.timeoutMs);
   }
 
   async delete<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<void> {
-    await this.#write({
+    await this.#json({
       method: "DELETE",
       path: objectPath(type, name),
+      headers: JSON_HEADERS,
       // Without this policy, an earlier deletion in the foreground could keep the object forever.
       body: JSON.stringify({
         apiVersion: "v1",
@@ -301,18 +282,6 @@ class HttpKubeClient implements HttpClient {
 
   probe(timeoutMs: number): Promise<void> {
     return this.#transport.ping(timeoutMs);
-  }
-
-  #write<R>({
-    method,
-    path,
-    query = {},
-    contentType = "application/json",
-    body,
-    timeoutMs,
-  }: WriteRequest): Promise<R> {
-    const headers = { "content-type": contentType };
-    return this.#json<R>({ method, path: path + queryOf(query), headers, body }, timeoutMs);
   }
 
   async #json<R>(request: Omit<HttpRequest, "timeoutMs">, timeoutMs?: number): Promise<R> {
