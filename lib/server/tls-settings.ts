@@ -28,6 +28,13 @@ export type ParsedTlsSettings =
   | { readonly kind: "settings"; readonly settings: TlsSettings }
   | { readonly kind: "error"; readonly message: string };
 
+/** Node's names of the versions, by the value of `--tls-min-version`. */
+const MIN_VERSIONS: ReadonlyMap<string, TlsSettings["minVersion"]> = new Map([
+  ["", "TLSv1.3"],
+  ["VersionTLS13", "TLSv1.3"],
+  ["VersionTLS12", "TLSv1.2"],
+]);
+
 const TLS13_SUITES = [
   "TLS_AES_128_GCM_SHA256",
   "TLS_AES_256_GCM_SHA384",
@@ -88,7 +95,7 @@ const DEFAULT_GROUPS = "X25519MLKEM768:X25519:prime256v1:secp384r1:secp521r1";
 
 /** Reads the three flags. The message of an error names the flag. */
 export function parseTlsSettings(texts: TlsFlagTexts): ParsedTlsSettings {
-  const minVersion = readMinVersion(texts.minVersion);
+  const minVersion = MIN_VERSIONS.get(texts.minVersion);
   if (minVersion === undefined) {
     return error(
       `--tls-min-version: ${quoted(texts.minVersion)} must be one of VersionTLS12, VersionTLS13`,
@@ -118,18 +125,6 @@ export function parseTlsSettings(texts: TlsFlagTexts): ParsedTlsSettings {
   // TLS 1.3 takes both kinds of key. The RSA suites of TLS 1.2 need an RSA key.
   const key = tls12.some((suite) => suite.includes("ECDSA")) ? "ecdsa" : "rsa";
   return { kind: "settings", settings: { minVersion, ciphers, ecdhCurve: groups.text, key } };
-}
-
-function readMinVersion(text: string): TlsSettings["minVersion"] | undefined {
-  switch (text) {
-    case "":
-    case "VersionTLS13":
-      return "TLSv1.3";
-    case "VersionTLS12":
-      return "TLSv1.2";
-    default:
-      return undefined;
-  }
 }
 
 function readGroups(

@@ -1,4 +1,5 @@
 /** Describes the faults that a SpeakerStatus reports, for events and for `kubectl herald`. */
+import type { EventBody } from "../kube/objects.ts";
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
 import { seeTroubleshooting } from "./troubleshooting.ts";
 
@@ -99,10 +100,6 @@ export function describePoolWarning({ reason, address }: PoolWarning, node: stri
 }
 
 /** The fault as the body of a Kubernetes event of type Warning. */
-export function warningOf({ reason, message, nextStep }: Fault): {
-  readonly type: "Warning";
-  readonly reason: string;
-  readonly message: string;
-} {
+export function warningOf({ reason, message, nextStep }: Fault): EventBody {
   return { type: "Warning", reason, message: `${message} ${nextStep}` };
 }
