@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { silentLogger } from "../lib/runtime/log.ts";
-import { seededRandom } from "../lib/runtime/random.ts";
+import { silentLogger } from "../lib/runtime/log-fake.ts";
+import { seededRandom } from "../lib/runtime/random-fake.ts";
 import { ActivePeriod } from "./active-period.ts";
 import { DelayingClient } from "./scenarios/delaying-client-fake.ts";
 import { NAMESPACE, World } from "./scenarios/world-fake.ts";

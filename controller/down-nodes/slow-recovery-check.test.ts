@@ -21,8 +21,8 @@ import {
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
 import { acceptsQuietly } from "./kubelet-probe.ts";

@@ -3,7 +3,7 @@ import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { ensureMemberlistSecret } from "./memberlist-secret.ts";
 
 const NAME = { namespace: "metallb-system", name: "memberlist" };

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { seededRandom, type Random } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
+import type { Random } from "../../lib/runtime/random.ts";
 import {
   LEASE_TIMINGS as timings,
   LeaseMachine,

@@ -3,8 +3,8 @@ import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { leases } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { LeaderElector } from "./lease.ts";
 
 const name = { namespace: "metallb-system", name: "herald" };

@@ -11,8 +11,8 @@ import {
   services,
 } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
 import { Controller, type ControllerOptions } from "../assignment/controller.ts";
 

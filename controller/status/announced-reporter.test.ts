@@ -33,8 +33,8 @@ import {
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger as log } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { silentLogger as log } from "../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 import type { SpeakerStatus } from "../../lib/status/speaker-status.ts";
 import { BACKLOG_MS, TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";

@@ -4,7 +4,7 @@ import { request } from "node:https";
 import { connect, type Socket } from "node:net";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
 import { parseTlsSettings } from "../../lib/server/tls-settings.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
-import { silentLogger } from "../runtime/log.ts";
-import { seededRandom } from "../runtime/random.ts";
+import { silentLogger } from "../runtime/log-fake.ts";
+import { seededRandom } from "../runtime/random-fake.ts";
 import { ApiFreshness } from "./api-freshness.ts";
 import { KubeError } from "./client.ts";
 import { FakeKubeClient } from "./fake/client-fake.ts";

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
-import { silentLogger } from "../runtime/log.ts";
+import { silentLogger } from "../runtime/log-fake.ts";
 import { findMetalLb, waitForMetalLbToStop } from "./coexistence.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 import { FakeKubeClient } from "./fake/client-fake.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
-import { silentLogger } from "../runtime/log.ts";
-import { seededRandom } from "../runtime/random.ts";
+import { silentLogger } from "../runtime/log-fake.ts";
+import { seededRandom } from "../runtime/random-fake.ts";
 import { KubeError } from "./client.ts";
 import {
   EVENT_BURST,

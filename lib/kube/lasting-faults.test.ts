@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { createLogger } from "../runtime/log.ts";
-import { seededRandom } from "../runtime/random.ts";
+import { seededRandom } from "../runtime/random-fake.ts";
 import { createSharedMetrics } from "../server/metrics.ts";
 import { CorrectionBackoff, RetryBackoff } from "./backoff.ts";
 import { KubeError } from "./client.ts";

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { sleep } from "../runtime/clock.ts";
-import { silentLogger as log } from "../runtime/log.ts";
-import { seededRandom } from "../runtime/random.ts";
+import { silentLogger as log } from "../runtime/log-fake.ts";
+import { seededRandom } from "../runtime/random-fake.ts";
 import { ApiFreshness } from "./api-freshness.ts";
 import { KubeError, type KubeClient } from "./client.ts";
 import { FakeKubeClient } from "./fake/client-fake.ts";

@@ -68,9 +68,6 @@ export function createLogger(
   };
 }
 
-/** A logger that drops everything. */
-export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
-
 function line(event: string, fields: LogFields | undefined): Record<string, unknown> {
   const out: Record<string, unknown> = { event };
   for (const [key, value] of Object.entries(fields ?? {})) {

@@ -8,7 +8,7 @@ import { PATIENCE_MS } from "../../test/patience.ts";
 import { FakeKubeClient } from "../kube/fake/client-fake.ts";
 import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 import { FakeClock } from "../runtime/clock-fake.ts";
-import { silentLogger } from "../runtime/log.ts";
+import { silentLogger } from "../runtime/log-fake.ts";
 import { issueCertificate } from "./certificates.ts";
 import { startHealthServer, type HttpServer } from "./http-server.ts";
 import {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
-import { silentLogger } from "../runtime/log.ts";
+import { silentLogger } from "../runtime/log-fake.ts";
 import { makeCertificate } from "./certificate-maker.ts";
 import type { IssuedCertificate } from "./certificates.ts";
 import { watchCertificate } from "./serving-certificate.ts";

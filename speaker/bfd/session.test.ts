@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { type BfdPacket, type BfdState, decodeBfdPacket, Diagnostic } from "./bfd-packet.ts";
 import { type BfdInput, BfdSession, type BfdSettings } from "./session.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { addressOf, claimOf, infoOf, type Peer, contextOf, VIP } from "./context-fake.ts";
 import { Gossip } from "./gossip.ts";
 import type { Member } from "./membership/membership.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { BfdPeer } from "../bfd/bfd-peer.ts";
 import type { FromPacketThread } from "../both-threads/thread-protocol.ts";
 import { FakePoller } from "../linux/poll-fake.ts";

@@ -1,7 +1,7 @@
 /** The checker's use of sockets. test/netns/conflict-detection.test.ts has real hosts. */
 
 import { expect, test } from "vitest";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { SysError } from "../linux/sys-error.ts";
 import { decodeIpFrame } from "../wire/tcp-frame.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { Answer } from "../election/election-protocol.ts";
 import { decodeAddressBinding } from "../layer2/address-binding.ts";
 import { encodeNeighborRequest, subnetOf } from "../layer2/neighbor-frames.ts";

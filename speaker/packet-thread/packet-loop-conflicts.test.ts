@@ -5,7 +5,7 @@
 
 import { describe, expect, test } from "vitest";
 import { type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { ForwardingWait, MAX_FORWARDING_WAIT_MS } from "../both-threads/forwarding-wait.ts";
 import type { PacketThreadMessage } from "../both-threads/table-queue.ts";
 import type { ElectionInput, ElectionOutput } from "../election/election-protocol.ts";

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AddressRow } from "../../lib/placement/address-table.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { PacketThreadMessage } from "../both-threads/table-queue.ts";
 import type { FromPacketThread } from "../both-threads/thread-protocol.ts";
 import type { ElectionInput, ElectionOutput } from "../election/election-protocol.ts";

@@ -6,7 +6,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { ElectionOutput } from "../election/election-protocol.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../layer2/ndp-packet.ts";

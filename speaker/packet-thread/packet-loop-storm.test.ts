@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AddressRow } from "../../lib/placement/address-table.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { PacketThreadMessage } from "../both-threads/table-queue.ts";
 import { Election } from "../election/election.ts";
 import { PROFILES } from "../election/timing.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { secrets } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger as log } from "../../lib/runtime/log.ts";
+import { silentLogger as log } from "../../lib/runtime/log-fake.ts";
 import { openMembershipSecret, SECRET_WAIT_MS } from "./membership-secret.ts";
 
 const metadata = { namespace: "metallb-system", name: "key" };

@@ -20,7 +20,7 @@ import type { KubeClient } from "../../lib/kube/client.ts";
 import { secrets, services, validatingWebhookConfigurations } from "../../lib/kube/objects.ts";
 import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
-import { silentLogger as log } from "../../lib/runtime/log.ts";
+import { silentLogger as log } from "../../lib/runtime/log-fake.ts";
 import { renderedObjects } from "../chart/objects.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
 import { whyNoApiServerOrHelm } from "./binaries.ts";

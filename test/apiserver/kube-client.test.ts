@@ -17,7 +17,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { systemRandom } from "../../lib/runtime/random.ts";
 import { LeaderStatuses } from "../../speaker/main-thread/status/writers/leader-statuses.ts";
 import { StatusObjects } from "../../speaker/main-thread/status/writers/status-objects.ts";

@@ -5,7 +5,7 @@ import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { startHealthServer, type HttpServer } from "../../lib/server/http-server.ts";
 import { startMetricsServer } from "../../lib/server/metrics-server.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";

@@ -19,7 +19,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
-import { silentLogger as log } from "../../lib/runtime/log.ts";
+import { silentLogger as log } from "../../lib/runtime/log-fake.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 import { CHART, helm } from "../../scripts/chart-render.ts";
 import { nodeLabelValue } from "../../speaker/main-thread/status/writers/node-label.ts";

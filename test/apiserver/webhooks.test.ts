@@ -24,7 +24,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "./api-server.ts";

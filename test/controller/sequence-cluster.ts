@@ -14,8 +14,8 @@ import {
   services,
 } from "../../lib/kube/objects.ts";
 import { RESYNC_MS } from "../../lib/kube/resync.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { mayShare, poolMembers } from "./end-state-checker.ts";
 import { LAYOUTS, type PoolShape, type Shape, type Step } from "./sequence-steps.ts";
 

@@ -1,6 +1,7 @@
 /** A small mutation fuzzer. The same seed gives the same inputs. */
 
-import { type Random, seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
+import type { Random } from "../../lib/runtime/random.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 

@@ -18,8 +18,8 @@ import {
 import { SNAPSHOT_SOURCES, type Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { failingKeys } from "../../lib/kube/failure-log.ts";
 import { type CustomResource, type KubeObject, services } from "../../lib/kube/objects.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
 

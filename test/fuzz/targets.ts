@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { decodeBfdPacket, encodeBfdPacket } from "../../speaker/bfd/bfd-packet.ts";
 import { BfdSession } from "../../speaker/bfd/session.ts";
 import { decodeAddressBinding } from "../../speaker/layer2/address-binding.ts";

@@ -15,7 +15,7 @@ import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { formatPrefix, type Route } from "../../lib/placement/route.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { systemRandom } from "../../lib/runtime/random.ts";
 import { encodeMessage, MessageType } from "../../speaker/bgp/message-stream.ts";
 import { encodeNotification } from "../../speaker/bgp/notification-message.ts";

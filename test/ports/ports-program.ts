@@ -10,7 +10,7 @@ import type { KubeClient } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
 import { collectGarbageEarly } from "../../lib/runtime/garbage-collector.ts";
-import { silentLogger as log } from "../../lib/runtime/log.ts";
+import { silentLogger as log } from "../../lib/runtime/log-fake.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import { listen, startHealthServer } from "../../lib/server/http-server.ts";
 import { startMetricsServer } from "../../lib/server/metrics-server.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import { MESSAGES } from "./messages.ts";
 import { readSamples } from "./samples.ts";

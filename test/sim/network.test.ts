@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { Instant } from "../../speaker/state-machine/machine.ts";
 import { GOOD_LINKS } from "./links.ts";
 import { Network, type NetworkInput, type NetworkOutput, RING_PACKETS } from "./network.ts";

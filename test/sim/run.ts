@@ -1,6 +1,6 @@
 /** One random run of the simulation. The seed determines the cluster and its faults. */
 
-import { seededRandom } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { PROFILES } from "../../speaker/election/timing.ts";
 import type { Instant } from "../../speaker/state-machine/machine.ts";
 import { allCheckers } from "./checkers/all.ts";

@@ -1,6 +1,6 @@
 import { deflateRawSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../../lib/runtime/random-fake.ts";
 import { Envelopes } from "./envelope.ts";
 import type { Message } from "./message.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../../lib/runtime/random-fake.ts";
 import { answerSolicitation } from "../../layer2/ndp-responder.ts";
 import { subnetOf } from "../../layer2/neighbor-frames.ts";
 import { encodeLeaderToken } from "../../layer2/probe-token.ts";

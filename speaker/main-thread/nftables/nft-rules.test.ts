@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { CustomResource, Node } from "../../../lib/kube/objects.ts";
 import { AddressTable } from "../../../lib/placement/address-table.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import { infoOf, addressesOf, macOf } from "../../election/context-fake.ts";

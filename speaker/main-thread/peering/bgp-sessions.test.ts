@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../../lib/runtime/random-fake.ts";
 import { BgpSessions, type SessionPlan } from "./bgp-sessions.ts";
 import { FakeRouter } from "./router-fake.ts";
 

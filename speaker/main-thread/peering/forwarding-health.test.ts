@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { CachedNode } from "../../../lib/kube/strip.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import { ForwardingHealth } from "./forwarding-health.ts";
 
 /** What happens to this node and to another one. Times are seconds since the speaker's start. */

@@ -4,7 +4,7 @@ import { parseConfig } from "../../../lib/config/parse-config.ts";
 import { routesTo, type ServiceWithEndpoints } from "../../../lib/placement/bgp-routes.ts";
 import type { Route } from "../../../lib/placement/route.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
 import { RouteTiming } from "./route-timing.ts";
 

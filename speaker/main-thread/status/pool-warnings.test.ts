@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import { CHECK_INTERVAL_MS, PoolWarnings, type PoolWarningsOptions } from "./pool-warnings.ts";

@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { FakeKubeClient } from "../../../lib/kube/fake/client-fake.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../../lib/runtime/random-fake.ts";
 import { UNREACHABLE_AFTER_MS } from "../../election/membership/member-reports.ts";
 import { SpeakerPods, peersOf } from "./speaker-pods.ts";
 

@@ -4,7 +4,7 @@ import { parseConfig } from "../../../lib/config/parse-config.ts";
 import type { EndpointSlice, Service } from "../../../lib/kube/objects.ts";
 import { AddressTable } from "../../../lib/placement/address-table.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
+import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import { TableReconciler } from "./table-reconciler.ts";
 
 const KEY = "default/web";

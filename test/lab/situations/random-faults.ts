@@ -4,7 +4,7 @@ import { MEMBERSHIP_PORT } from "../../../lab/cluster/herald-workloads.ts";
 import { BACKEND_HOST, CONTROL_HOST, nodeNames } from "../../../lab/cluster/hosts.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { pause } from "../../../lab/poll.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../../lib/runtime/random-fake.ts";
 import type { Checker } from "../checker/checker.ts";
 import { behindRouter, expectNextHops, REMOTE_CLIENT } from "./bgp/routed-network.ts";
 import type { CutRule } from "./client/cuts.ts";

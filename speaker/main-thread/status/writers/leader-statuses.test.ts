@@ -3,8 +3,8 @@ import { FakeKubeClient } from "../../../../lib/kube/fake/client-fake.ts";
 import { Informer } from "../../../../lib/kube/informer.ts";
 import { type CustomResource, serviceL2Statuses } from "../../../../lib/kube/objects.ts";
 import { FakeClock } from "../../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
+import { silentLogger } from "../../../../lib/runtime/log-fake.ts";
+import { seededRandom } from "../../../../lib/runtime/random-fake.ts";
 import { LeaderStatuses } from "./leader-statuses.ts";
 import { StatusObjects } from "./status-objects.ts";
 
