@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { snapshotWith } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
-import { explainCluster } from "../../lib/diagnosis/summary/cluster-report.ts";
+import { explainCluster } from "../../lib/diagnosis/summary/report-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { endpointSlices, type KubeObject } from "../../lib/kube/objects.ts";

@@ -137,10 +137,9 @@ async function testAgain(
   const { cluster } = view;
   const { namespace, l2Statuses } = view.snapshot;
   const isTestable = (entry: ServiceEntry): boolean => {
-    const state =
-      entry.leader === undefined
-        ? undefined
-        : reachabilityOf({ ...entry, leader: { ...entry.leader, test: undefined } }, cluster);
+    if (entry.leader === undefined) return false;
+    const leader = { ...entry.leader, test: undefined };
+    const state = reachabilityOf({ ...entry, leader }, cluster);
     return state?.kind === "untested" && state.awaitsTest === true;
   };
   const testable = entries.filter(isTestable);

@@ -9,7 +9,7 @@ import {
   snapshotWith,
   speakerStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
-import { explainCluster } from "../../lib/diagnosis/summary/cluster-report.ts";
+import { explainCluster } from "../../lib/diagnosis/summary/report-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { COMPONENT_LABEL, NAME_LABEL } from "../../lib/kube/herald-pod.ts";
 import {

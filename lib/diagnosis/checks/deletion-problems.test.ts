@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { service, snapshotWith } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
+import { explainCluster } from "../summary/report-fake.ts";
 
 test.each([
   [29, []],

@@ -11,8 +11,8 @@ import {
   snapshotWith,
   speakerStatus,
 } from "../cluster/snapshot-fake.ts";
-import { type ClusterReport, explainCluster } from "../summary/cluster-report.ts";
-import { problemsOf } from "../summary/report-fake.ts";
+import type { ClusterReport } from "../summary/cluster-report.ts";
+import { explainCluster, problemsOf } from "../summary/report-fake.ts";
 
 describe("a node that is down, while Kubernetes thinks that it's ready", () => {
   const speakerStatuses = [reportsDown("node1", "node2"), reportsDown("node3", "node2")];

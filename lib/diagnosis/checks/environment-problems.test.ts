@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Environment } from "../cluster/environment.ts";
 import { resource, snapshotWith } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
+import { explainCluster } from "../summary/report-fake.ts";
 import { environmentProblems } from "./environment-problems.ts";
 
 const NOTHING: Environment = {

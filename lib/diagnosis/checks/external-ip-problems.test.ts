@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import type { Service } from "../../kube/objects.ts";
 import { service, snapshotWith } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
-import { problemsOf } from "../summary/report-fake.ts";
+import { explainCluster, problemsOf } from "../summary/report-fake.ts";
 
 function withGateway(ip: string, spec: Partial<Service["spec"]> = {}): { services: Service[] } {
   const gateway = service("gateway", undefined, { type: "ClusterIP", externalIPs: [ip], ...spec });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Pod } from "../../kube/objects.ts";
 import { snapshotWith } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
+import { explainCluster } from "../summary/report-fake.ts";
 
 const CHART = { "app.kubernetes.io/name": "metallb", "app.kubernetes.io/component": "speaker" };
 const MANIFESTS = { app: "metallb", component: "speaker" };

@@ -1,8 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Pod } from "../../kube/objects.ts";
 import { pod, resource, snapshotWith } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
-import { problemsOf } from "../summary/report-fake.ts";
+import { explainCluster, problemsOf } from "../summary/report-fake.ts";
 
 test.each([
   ["one warning", "The limit is low.", "The limit is low."],

@@ -3,8 +3,7 @@ import { EXCLUDE_LABEL } from "../../placement/exclusion-label.ts";
 import type { PoolWarning } from "../../status/speaker-status.ts";
 import { l2Status, node, resource, snapshotWith, speakerStatus } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
-import { problemsOf } from "../summary/report-fake.ts";
+import { explainCluster, problemsOf } from "../summary/report-fake.ts";
 
 const NODES = ["node1", "node2", "node3"];
 

@@ -14,8 +14,7 @@ import {
   unreadyEndpoints,
 } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
-import { problemsOf } from "../summary/report-fake.ts";
+import { explainCluster, problemsOf } from "../summary/report-fake.ts";
 import { viewOf } from "../view/cluster-view.ts";
 
 const MAC = "02:00:00:00:00:09";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { endpoints, snapshotWith } from "../cluster/snapshot-fake.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
+import { explainCluster } from "../summary/report-fake.ts";
 
 const endpointSlices = [
   endpoints("app", "node2", "node2"),

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { l2Status, node, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { backupOf } from "../reports/backup-report.ts";
 import { viewOf } from "../view/cluster-view.ts";
-import { explainCluster } from "./cluster-report.ts";
+import { explainCluster } from "./report-fake.ts";
 
 describe("a healthy cluster", () => {
   const report = explainCluster(snapshotWith());

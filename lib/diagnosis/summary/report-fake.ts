@@ -1,7 +1,13 @@
-/** Short forms of a report, for tests. */
+/** The report of a snapshot, and short forms of it, for tests. */
 import { snapshotWith } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explainCluster } from "./cluster-report.ts";
+import { viewOf } from "../view/cluster-view.ts";
+import { type ClusterReport, reportOf } from "./cluster-report.ts";
+
+/** Runs all checks on a snapshot of the cluster's objects, and returns the report. */
+export function explainCluster(snapshot: Snapshot): ClusterReport {
+  return reportOf(viewOf(snapshot));
+}
 
 /**
  * Diagnoses the fake cluster with these changes, and returns a line for each problem, such as

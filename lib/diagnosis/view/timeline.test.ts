@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { ServiceMoves } from "../../status/speaker-status.ts";
 import { l2Status, service, snapshotWith, speakerStatus } from "../cluster/snapshot-fake.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
-import { explainCluster } from "../summary/cluster-report.ts";
+import { explainCluster } from "../summary/report-fake.ts";
 import { timelineOf } from "./timeline.ts";
 
 /** When node1 became the leader of both Services, by their ServiceL2Statuses. */
