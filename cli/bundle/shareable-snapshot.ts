@@ -14,7 +14,7 @@ import {
   type Pod,
   type Service,
 } from "../../lib/kube/objects.ts";
-import { stripMetadata } from "../../lib/kube/strip.ts";
+import { defined, stripMetadata } from "../../lib/kube/strip.ts";
 import { isSliceOfAny } from "../../lib/placement/object-info.ts";
 import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
@@ -101,28 +101,17 @@ function withoutPassword(peer: CustomResource): CustomResource {
 }
 
 function nodeOf({ metadata, status }: Node): Node {
-  const { conditions, addresses, nodeInfo } = fieldsOf(status) as NonNullable<Node["status"]> & {
-    readonly nodeInfo?: unknown;
-  };
-  return {
-    metadata: stripMetadata(metadata),
-    status: {
-      ...(conditions === undefined ? {} : { conditions }),
-      ...(addresses === undefined ? {} : { addresses }),
-      ...(nodeInfo === undefined ? {} : { nodeInfo }),
-    },
-  };
+  const kept = defined(fieldsOf(status), ["conditions", "addresses", "nodeInfo"]);
+  return { metadata: stripMetadata(metadata), status: kept as NonNullable<Node["status"]> };
 }
 
 function podOf({ metadata, spec, status }: Pod): Pod {
-  const { nodeName, hostNetwork, containers = [] } = spec ?? {};
-  const { phase, podIP, hostIP, conditions } = status ?? {};
+  const { containers = [] } = spec ?? {};
   const states = fieldsOf(status)["containerStatuses"];
   return {
     metadata: stripMetadata(metadata),
     spec: {
-      ...(nodeName === undefined ? {} : { nodeName }),
-      ...(hostNetwork === undefined ? {} : { hostNetwork }),
+      ...defined(spec ?? {}, ["nodeName", "hostNetwork"]),
       containers: containers.map(({ name, image = "", args = [] }) => ({
         name,
         image,
@@ -130,10 +119,7 @@ function podOf({ metadata, spec, status }: Pod): Pod {
       })),
     },
     status: {
-      ...(phase === undefined ? {} : { phase }),
-      ...(podIP === undefined ? {} : { podIP }),
-      ...(hostIP === undefined ? {} : { hostIP }),
-      ...(conditions === undefined ? {} : { conditions }),
+      ...defined(status ?? {}, ["phase", "podIP", "hostIP", "conditions"]),
       ...(Array.isArray(states) ? { containerStatuses: states.map(containerOf) } : {}),
     },
   };

@@ -14,7 +14,6 @@ import {
   configurationStates,
   deployments,
   namespacedNameOf,
-  type Pod,
   pods,
 } from "../../lib/kube/objects.ts";
 import { DEFAULT_NAMESPACE } from "../../lib/kube/own-namespace.ts";
@@ -45,7 +44,7 @@ export async function readSnapshot(options: SnapshotOptions): Promise<Snapshot> 
   const { client, clock, namespace } = options;
   const own = namespace ?? (await findNamespace(options));
   const lists = await readLists(client, own);
-  const hasPods = hasHerald(lists.pods);
+  const hasPods = heraldPodsOf(lists.pods).length > 0;
   // The namespace can be MetalLB's, because recent versions of MetalLB write a ConfigurationState
   // too.
   if (lists.pods.some(isMetalLb) && !hasPods) throw new CliError(runsMetalLb(own));
@@ -56,10 +55,6 @@ export async function readSnapshot(options: SnapshotOptions): Promise<Snapshot> 
     );
   }
   return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
-}
-
-function hasHerald(all: readonly Pod[]): boolean {
-  return heraldPodsOf(all, "speaker").length + heraldPodsOf(all, "controller").length > 0;
 }
 
 async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {
@@ -108,7 +103,7 @@ async function guessNamespace(options: SnapshotOptions): Promise<string | undefi
     try {
       const { items } = await client.list(pods, { namespace });
       // Accept MetalLB's namespace too, so that `readSnapshot` can tell the user that MetalLB runs.
-      if (hasHerald(items) || items.some(isMetalLb)) return namespace;
+      if (heraldPodsOf(items).length > 0 || items.some(isMetalLb)) return namespace;
     } catch (error) {
       if (!isForbidden(error)) throw error;
     }

@@ -8,7 +8,7 @@ import type { Logger } from "../runtime/log.ts";
 import { RetryBackoff } from "./backoff.ts";
 import type { KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
-import { isMetalLb, metalLbSelectors } from "./metallb-pods.ts";
+import { isMetalLb, isTerminated, metalLbSelectors } from "./metallb-pods.ts";
 import { type Pod, pods } from "./objects.ts";
 import { pollPauseMs } from "./poll-pause.ts";
 
@@ -34,14 +34,6 @@ export async function findMetalLb(
     ),
   );
   return lists.flatMap(({ items }) => items).find((pod) => !isTerminated(pod) && isMetalLb(pod));
-}
-
-function isTerminated({ metadata, status }: Pod): boolean {
-  return (
-    metadata.deletionTimestamp !== undefined ||
-    status?.phase === "Succeeded" ||
-    status?.phase === "Failed"
-  );
 }
 
 /** What `waitForMetalLbToStop` needs to look for MetalLB's controller, and to report the wait. */

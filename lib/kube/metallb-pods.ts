@@ -38,6 +38,15 @@ export function isMetalLbController(pod: Pod): boolean {
   return isComponent(pod, "controller");
 }
 
+/** Whether the pod is being deleted, or has ended. */
+export function isTerminated({ metadata, status }: Pod): boolean {
+  return (
+    metadata.deletionTimestamp !== undefined ||
+    status?.phase === "Succeeded" ||
+    status?.phase === "Failed"
+  );
+}
+
 function isComponent(pod: Pod, wanted: string): boolean {
   const { component, "app.kubernetes.io/component": inChart } = pod.metadata.labels ?? {};
   return isMetalLb(pod) && [component, inChart].includes(wanted);

@@ -281,7 +281,7 @@ function namedPortsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"
 }
 
 /** A copy with the named fields, those that are undefined left out. */
-function defined<T extends object>(from: T, keys: readonly (keyof T)[]): T {
+export function defined<T extends object>(from: T, keys: readonly (keyof T)[]): T {
   const kept: Partial<T> = {};
   for (const key of keys) if (from[key] !== undefined) kept[key] = from[key];
   // The cast is safe, because the fields that were left out are optional, or not declared by the

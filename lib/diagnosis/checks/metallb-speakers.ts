@@ -2,7 +2,7 @@
  * Checks for MetalLB's speakers. During a switch from MetalLB, they must keep running until all of
  * Herald's speakers are ready. Then they must be deleted.
  */
-import { isMetalLbController, isMetalLbSpeaker } from "../../kube/metallb-pods.ts";
+import { isMetalLbController, isMetalLbSpeaker, isTerminated } from "../../kube/metallb-pods.ts";
 import type { Pod } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import { isReady, heraldPodsOf } from "../../status/herald-pods.ts";
@@ -32,7 +32,7 @@ export function metalLbSpeakersProblem(
     command: shell`kubectl get pods --namespace ${namespace} --output wide`,
   } as const;
   // On the way back to MetalLB, Herald's speakers are the ones to delete.
-  if (pods.filter(isMetalLbController).some(isActive)) {
+  if (pods.filter(isMetalLbController).some((pod) => !isTerminated(pod))) {
     return {
       ...common,
       message: "MetalLB's controller and speakers are both installed.",
@@ -61,9 +61,4 @@ export function metalLbSpeakersProblem(
       "Otherwise, delete MetalLB's DaemonSet to finish the switch.",
     command: shell`kubectl delete daemonset ${name} --namespace ${namespace}`,
   };
-}
-
-function isActive({ metadata, status }: Pod): boolean {
-  const hasEnded = status?.phase === "Succeeded" || status?.phase === "Failed";
-  return metadata.deletionTimestamp === undefined && !hasEnded;
 }
