@@ -13,14 +13,7 @@ import { openCluster } from "../cluster/open-cluster.ts";
 import { type EnvironmentRead, environmentReader } from "../cluster/read-environment.ts";
 import { selectedReport, show } from "../cluster/show.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
-import {
-  selectorAliases,
-  type SelectorFlags,
-  selectorFlags,
-  watchAlias,
-  type WatchFlag,
-  watchFlag,
-} from "../input/cluster-flags.ts";
+import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import {
   describeFinding,
@@ -35,7 +28,7 @@ import {
 } from "../output/single-node-advice.ts";
 
 /** The command `doctor`, which runs all checks, and prints each finding with its fix. */
-export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({
+export const doctorCommand = buildCommand<OverviewFlags, [], CliContext>({
   async func(flags) {
     const cluster = await openCluster(this, flags);
     const readEnvironment = environmentReader(cluster.client, this.clock);
@@ -49,8 +42,8 @@ export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliCont
     });
   },
   parameters: {
-    flags: { ...selectorFlags, ...watchFlag },
-    aliases: { ...selectorAliases, ...watchAlias },
+    flags: overviewFlags,
+    aliases: overviewAliases,
   },
   docs: {
     brief: "Find known problems, and say how to fix each",

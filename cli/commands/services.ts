@@ -11,21 +11,14 @@ import { splitKey } from "../../lib/kube/objects.ts";
 import { watchCluster, type Cluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import type { CliContext } from "../context.ts";
-import {
-  selectorAliases,
-  type SelectorFlags,
-  selectorFlags,
-  watchAlias,
-  type WatchFlag,
-  watchFlag,
-} from "../input/cluster-flags.ts";
+import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { nodeNames, poolNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";
 import { paragraph, type Row, table } from "../output/blocks.ts";
 import { describeState } from "../output/describe.ts";
 import { print } from "../output/print.ts";
 
-interface ServicesFlags extends SelectorFlags, WatchFlag {
+interface ServicesFlags extends OverviewFlags {
   readonly problems: boolean;
   readonly node?: string;
   readonly pool?: string;
@@ -69,13 +62,12 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
   },
   parameters: {
     flags: {
-      ...selectorFlags,
-      ...watchFlag,
+      ...overviewFlags,
       problems: toggle("Show only Services with a problem"),
       node: optionalText("name", "Show only Services that this node announces", nodeNames),
       pool: optionalText("name", "Show only Services with an address from this pool", poolNames),
     },
-    aliases: { ...selectorAliases, ...watchAlias },
+    aliases: overviewAliases,
     positional: { kind: "array", parameter: serviceArgument },
   },
   docs: {

@@ -10,14 +10,7 @@ import { sleep } from "../../lib/runtime/clock.ts";
 import { type Cluster, openCluster, readAgain } from "../cluster/open-cluster.ts";
 import { selectedReport, show } from "../cluster/show.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
-import {
-  selectorAliases,
-  type SelectorFlags,
-  selectorFlags,
-  watchAlias,
-  type WatchFlag,
-  watchFlag,
-} from "../input/cluster-flags.ts";
+import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { toggle } from "../input/flags.ts";
 import { type Block, paragraph, sections, table, type Text, toned } from "../output/blocks.ts";
 import {
@@ -50,7 +43,7 @@ const UNFINISHED = new Set([
   "BgpSessionDown",
 ]);
 
-interface StatusFlags extends SelectorFlags, WatchFlag {
+interface StatusFlags extends OverviewFlags {
   readonly wait: boolean;
 }
 
@@ -74,11 +67,10 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
   },
   parameters: {
     flags: {
-      ...selectorFlags,
-      ...watchFlag,
+      ...overviewFlags,
       wait: toggle("Wait until there are no errors, for up to 5 minutes"),
     },
-    aliases: { ...selectorAliases, ...watchAlias },
+    aliases: overviewAliases,
   },
   docs: {
     brief: "Show whether everything works, and what to fix if not",
@@ -94,7 +86,7 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
  * Reads the cluster repeatedly until nothing is left to wait for, or until the timeout. Returns the
  * last state.
  */
-function waitUntilSettled(cluster: Cluster, flags: SelectorFlags): Promise<ClusterView> {
+function waitUntilSettled(cluster: Cluster, flags: OverviewFlags): Promise<ClusterView> {
   const { clock } = cluster.context;
   const began = clock.now();
   return withProgress(cluster.context, "Waiting", async (showProgress) => {

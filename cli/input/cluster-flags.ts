@@ -71,3 +71,11 @@ export interface WatchFlag {
 export const watchFlag = { watch: toggle("Keep watching, and print each change") };
 /** The one-letter form of --watch. */
 export const watchAlias = { w: "watch" } as const;
+
+/** The parsed flags of a command that gives an overview of the selected Services, and can watch. */
+export interface OverviewFlags extends SelectorFlags, WatchFlag {}
+
+/** The definitions and help texts of the flags in `OverviewFlags`. */
+export const overviewFlags = { ...selectorFlags, ...watchFlag };
+/** The one-letter forms of the flags in `OverviewFlags`. */
+export const overviewAliases = { ...selectorAliases, ...watchAlias };
