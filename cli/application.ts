@@ -129,7 +129,7 @@ export async function runCommand(words: readonly string[], context: CliContext):
   const inputs = normalize(words);
   const mistake = describeMistake(inputs);
   if (mistake !== undefined) {
-    note(context, paragraph(mistake));
+    note(context, mistake);
     context.process.exitCode = COULD_NOT_FIND_OUT;
     return;
   }

@@ -3,14 +3,13 @@
  * node of the Services for a while.
  */
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
-import type { KubeClient } from "../../lib/kube/client.ts";
 import { serviceL2Statuses, services as serviceType, splitKey } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus } from "../../lib/status/parse-statuses.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { Block } from "../output/blocks.ts";
 import { renderFor } from "../output/print.ts";
+import type { Cluster } from "./open-cluster.ts";
 
 /**
  * Longest wait for a handover, which usually takes less than a second. The margin is for a slow API
@@ -26,12 +25,6 @@ export interface HandOverRequest {
   readonly to: string;
   /** If true, the Services keep `to` as their preferred node after the move. */
   readonly pins?: boolean;
-}
-
-/** What a handover needs: access to the API server, and the cluster's state before the move. */
-export interface HandOverContext extends Pick<CliContext, "clock" | "catchInterrupt"> {
-  readonly client: KubeClient;
-  readonly view: ClusterView;
 }
 
 /**
@@ -58,15 +51,15 @@ export async function isConfirmed(context: CliContext, what: readonly Block[]): 
  *
  * @throws CliError if the user interrupts the handover
  */
-export function handOver(move: HandOverRequest, context: HandOverContext): Promise<boolean> {
-  return context.catchInterrupt(async (signal) => {
+export function handOver(move: HandOverRequest, cluster: Cluster): Promise<boolean> {
+  return cluster.context.catchInterrupt(async (signal) => {
     let isMoved = false;
     try {
-      for (const key of move.services) await prefer(key, move.to, context);
-      isMoved = (await hasMoved(move, context, signal)) && !signal.aborted;
+      for (const key of move.services) await prefer(key, move.to, cluster);
+      isMoved = (await hasMoved(move, cluster, signal)) && !signal.aborted;
     } finally {
       for (const key of isMoved && move.pins === true ? [] : move.services) {
-        await prefer(key, context.view.services.get(key)?.info.preferredNode ?? null, context);
+        await prefer(key, cluster.view.services.get(key)?.info.preferredNode ?? null, cluster);
       }
     }
     if (!signal.aborted) return isMoved;
@@ -79,7 +72,7 @@ export function handOver(move: HandOverRequest, context: HandOverContext): Promi
 
 async function hasMoved(
   { services, to }: HandOverRequest,
-  { client, clock, view }: HandOverContext,
+  { client, context: { clock }, view }: Cluster,
   signal: AbortSignal,
 ): Promise<boolean> {
   const end = clock.now() + TIMEOUT_MS;
@@ -93,12 +86,7 @@ async function hasMoved(
 }
 
 /** Sets the preferred node of a Service. null removes the annotation. */
-async function prefer(
-  key: string,
-  node: string | null,
-  { client }: HandOverContext,
-): Promise<void> {
-  const { namespace, name } = splitKey(key);
+async function prefer(key: string, node: string | null, { client }: Cluster): Promise<void> {
   const annotations = { [PREFERRED_NODE]: node };
-  await client.patch(serviceType, { namespace, name }, { metadata: { annotations } });
+  await client.patch(serviceType, splitKey(key), { metadata: { annotations } });
 }

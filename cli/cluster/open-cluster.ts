@@ -3,7 +3,7 @@ import { type ClusterView, viewOf } from "../../lib/diagnosis/view/cluster-view.
 import { sleep } from "../../lib/runtime/clock.ts";
 import type { CliContext, Connection } from "../context.ts";
 import type { ClusterFlags } from "../input/cluster-flags.ts";
-import { paragraph, toned } from "../output/blocks.ts";
+import { toned } from "../output/blocks.ts";
 import { note, withProgress } from "../output/print.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
 import { readSnapshot } from "./read-snapshot.ts";
@@ -87,8 +87,8 @@ export async function* watchCluster({
     for (;;) {
       const { version } = live;
       const refreshAt = clock.now() + REFRESH_MS;
-      if (isConnected === true && !live.isConnected) note(context, paragraph(DISCONNECTED));
-      if (isConnected === false && live.isConnected) note(context, paragraph(RECONNECTED));
+      if (isConnected === true && !live.isConnected) note(context, DISCONNECTED);
+      if (isConnected === false && live.isConnected) note(context, RECONNECTED);
       if (isConnected !== undefined || live.isConnected) isConnected = live.isConnected;
       yield viewOf(live.read());
       do await sleep(clock, POLL_MS);

@@ -29,7 +29,7 @@ interface MoveFlags extends ClusterFlags {
 export const moveCommand = buildCommand<MoveFlags, [service: string, node: string], CliContext>({
   async func(flags, wanted, to) {
     const cluster = await openCluster(this, flags);
-    const { client, view } = cluster;
+    const { view } = cluster;
     const key = serviceToMove(wanted, cluster);
     const plan = planMove(view, key, to, flags.pin);
     const finish = (moved: boolean, message: string, commands: readonly string[] = []): void => {
@@ -60,7 +60,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
 
     const began = this.clock.now();
     const moved = await withProgress(this, `Waiting for ${to} to take over ${addresses}`, () =>
-      handOver({ ...plan, to, pins: flags.pin }, { ...this, client, view }),
+      handOver({ ...plan, to, pins: flags.pin }, cluster),
     );
     const seconds = ((this.clock.now() - began) / 1000).toFixed(1);
     const failure =

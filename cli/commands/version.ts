@@ -43,8 +43,8 @@ async function readPods(context: CliContext, flags: ClusterFlags): Promise<reado
     const { view } = await openCluster(context, flags);
     return view.snapshot.pods;
   } catch (error) {
-    if (error instanceof KubeError) note(context, paragraph(adviceFor(error)));
-    else if (error instanceof CliError) note(context, paragraph(error.message));
+    if (error instanceof KubeError) note(context, adviceFor(error));
+    else if (error instanceof CliError) note(context, error.message);
     else throw error;
     return [];
   }

@@ -2,7 +2,7 @@
 import { dump } from "js-yaml";
 import type { CliContext, Stream } from "../context.ts";
 import type { Output } from "../input/cluster-flags.ts";
-import { type Block, paragraph } from "./blocks.ts";
+import { type Block, paragraph, type Text } from "./blocks.ts";
 import { escapeUnprintable, render, type Screen } from "./render.ts";
 
 /** The result of a command in two forms: `data` for JSON and YAML, and `blocks` for text. */
@@ -22,9 +22,9 @@ export function print(context: CliContext, output: Output, result: Result): void
 }
 
 /** Writes a remark for the user to standard error, so that it isn't part of the result. */
-export function note(context: CliContext, ...blocks: readonly Block[]): void {
+export function note(context: CliContext, text: Text): void {
   const { stderr } = context.process;
-  stderr.write(renderFor(context, stderr, blocks));
+  stderr.write(renderFor(context, stderr, [paragraph(text)]));
 }
 
 /** Shows a spinner in a terminal while `work` runs. `work` can change the text with `show`. */
@@ -40,11 +40,6 @@ export async function withProgress<T>(
   } finally {
     context.progress(undefined);
   }
-}
-
-/** Builds a result whose text form is one sentence. */
-export function sentence(data: object, text: string, exitCode = 0): Result {
-  return { data, blocks: [paragraph(text)], exitCode };
 }
 
 /** Renders blocks as text with the width and the colors that this stream supports. */
