@@ -55,14 +55,11 @@ function firstOf(
     isSticky: speakers.failback === "sticky",
     rankOf: (node: string) => ranked.indexOf(node),
   };
-  const priorities = candidates.map((candidate) => {
-    const { node } = candidate;
-    return {
-      ...candidate,
-      interfaceScore: 1,
-      isReady: !notReady.has(node),
-      isLeader: node === leader,
-    };
-  });
+  const priorities = candidates.map((candidate) => ({
+    ...candidate,
+    interfaceScore: 1,
+    isReady: !notReady.has(candidate.node),
+    isLeader: candidate.node === leader,
+  }));
   return priorities.sort((a, b) => comparePriorities(a, b, options))[0]?.node;
 }

@@ -88,10 +88,7 @@ const UNKNOWN_SESSION = {
 export function viewOf(snapshot: Snapshot): ClusterView {
   const nodes = snapshot.nodes.map(nodeInfo);
   const { notReady, speakers, downNodes, unreachableNodes } = livenessOf(snapshot);
-  const config = parseConfig({
-    pools: snapshot.pools,
-    l2Advertisements: snapshot.l2Advertisements,
-  });
+  const config = parseConfig(snapshot);
   const { bgpPeers, bgpAdvertisements, communities, bfdProfiles, pools } = snapshot;
   const bgp = parseBgp(
     { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools },
