@@ -16,8 +16,11 @@ import { READINESS_DELAY_MS } from "../timing.ts";
 import { PreemptDelay } from "./preempt-delay.ts";
 
 /**
- * The role in which a node is compared with others for a VIP. `leader`: the node has the VIP.
- * `successor`: it would take the VIP from a leader. `backup`: the VIP has no leader.
+ * The role in which a node is compared with others for a VIP.
+ *
+ * - `leader`: the node has the VIP.
+ * - `successor`: the node would take the VIP from a working leader.
+ * - `backup`: the node would take the VIP because nobody has it.
  */
 export type Role = "leader" | "successor" | "backup";
 

@@ -69,7 +69,10 @@ export class SubnetChanges {
     this.#delay.cancel(node);
   }
 
-  /** Forgets the former subnets whose delay is over. Returns true if there were any. */
+  /**
+   * Ends the delays that are due, so that the present subnets of those nodes can move VIPs. Returns
+   * true if any delay has ended.
+   */
   expire(now: Instant): boolean {
     if (!this.#delay.expire(now)) return false;
     for (const node of this.#changes.keys()) {

@@ -98,7 +98,8 @@ export class VipCandidates {
    * so it's chosen only if there is no other.
    *
    * @param isNew the VIP is in its first minute, in which it moves to its first node in rank
-   * @param after a successor that didn't take the VIP. Only nodes with a lower priority count.
+   * @param after a successor that didn't take the VIP. If it's still a candidate, only the nodes
+   *   with a lower priority count.
    */
   successor(isNew: boolean, after?: string): string | undefined {
     const { membership, own, peers } = this.#context;
@@ -201,6 +202,8 @@ export class VipCandidates {
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
     // advantage for a node whose own rules are stale too.
     const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));
+    // The node's lead in the interface score counts only as far as it isn't new: a new link gives no
+    // lead at all, and a change of subnets none beyond the one that the node had before.
     const advantage = Math.min(
       priority.interfaceScore - leader.interfaceScore,
       this.#context.newLinks.isPending(node) ? 0 : Infinity,

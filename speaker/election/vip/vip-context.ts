@@ -16,7 +16,10 @@ export interface VipContext {
   readonly peers: PeerClaims;
   readonly interfaceMatches: InterfaceMatchCache;
   readonly readiness: Readiness;
-  /** The nodes that got a link to another subnet so recently that it preempts no leader yet. */
+  /**
+   * The nodes on which an interface in a further subnet has just come up. For a few seconds, that
+   * interface is no reason to take a VIP from its leader.
+   */
   readonly newLinks: PreemptDelay<string>;
   readonly subnetChanges: SubnetChanges;
   /** The nodes on which a speaker pod of MetalLB runs, during a migration to Herald. */
