@@ -4,7 +4,8 @@ import { familyOf } from "../../lib/net/ip-address.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import {
   checkErrno,
-  close,
+  checkRead,
+  closeOnError,
   errnoName,
   hostByteOrder,
   lastErrno,
@@ -76,16 +77,13 @@ export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"):
     "socket",
     libc().socket(familyNumber(address), type | SOCK_FLAGS, protocol),
   );
-  try {
+  closeOnError(fd, () => {
     // Make "::" mean IPv6 only, whatever the host's default is.
     if (isIpv6 && kind !== "icmp") {
       setOption(fd, { level: IPPROTO_IPV6, name: IPV6_V6ONLY, value: yes });
     }
     if (kind === "tcp") setOption(fd, { level: IPPROTO_TCP, name: TCP_NODELAY, value: yes });
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+  });
   return fd;
 }
 
@@ -211,9 +209,7 @@ export function sendToIp(fd: number, bytes: Uint8Array, endpoint: IpEndpoint): v
 /** Receives one datagram, truncated to the length of `buffer`. Undefined if none is waiting. */
 export function receiveFromIp(fd: number, buffer: Uint8Array): ReceivedFrom | undefined {
   nameLength[0] = nameBuffer.length;
-  const length = libc().recvfrom(fd, buffer, buffer.length, MSG_DONTWAIT, nameBuffer, nameLength);
-  if (length >= 0) return { length, ...decodeNameBuffer() };
-  const code = lastErrno();
-  if (code === "EAGAIN" || code === "EINTR") return undefined;
-  throw new SysError({ code, syscall: "recvfrom" });
+  const result = libc().recvfrom(fd, buffer, buffer.length, MSG_DONTWAIT, nameBuffer, nameLength);
+  const length = checkRead("recvfrom", result);
+  return length === undefined ? undefined : { length, ...decodeNameBuffer() };
 }

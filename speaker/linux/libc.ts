@@ -59,7 +59,6 @@ interface Libc {
   readonly socket: Call;
   readonly bind: Call;
   readonly setFilter: Call;
-  readonly setInteger: Call;
   readonly recv: Call;
   readonly send: Call;
   readonly sendto: Call;
@@ -121,7 +120,6 @@ function load(): Libc {
       koffi.pointer(program),
       "uint32_t",
     ]),
-    setInteger: library.func("setsockopt", "int", ["int", "int", "int", "int *", "uint32_t"]),
     recv: library.func("recv", "long", ["int", "void *", "size_t", "int"]),
     send: library.func("send", "long", ["int", "void *", "size_t", "int"]),
     sendto: library.func("sendto", "long", [
@@ -186,6 +184,19 @@ export function checkErrno(syscall: string, result: number): number {
 }
 
 /**
+ * Returns the number of bytes that a non-blocking read has returned. Undefined if nothing was
+ * waiting, or if a signal has interrupted the call.
+ *
+ * @throws SysError for any other errno
+ */
+export function checkRead(syscall: string, result: number): number | undefined {
+  if (result >= 0) return result;
+  const code = lastErrno();
+  if (code === "EAGAIN" || code === "EINTR") return undefined;
+  throw new SysError({ code, syscall });
+}
+
+/**
  * Opens a non-blocking packet socket whose frames include the Ethernet header. It receives nothing
  * until it's bound. Needs CAP_NET_RAW.
  */
@@ -231,16 +242,12 @@ export function attachFilter(fd: number, program: readonly BpfInstruction[]): vo
 
 /** Sets SO_RCVBUF. The kernel doubles the value, and caps it at net.core.rmem_max. */
 export function setReceiveBuffer(fd: number, bytes: number): void {
-  checkErrno("setsockopt", libc().setInteger(fd, SOL_SOCKET, SO_RCVBUF, [bytes], 4));
+  checkErrno("setsockopt", libc().setsockopt(fd, SOL_SOCKET, SO_RCVBUF, Int32Array.of(bytes), 4));
 }
 
 /** Receives one message, truncated to `buffer`. Returns its length, or undefined if none. */
 export function receive(fd: number, buffer: Uint8Array): number | undefined {
-  const length = libc().recv(fd, buffer, buffer.length, MSG_DONTWAIT);
-  if (length >= 0) return length;
-  const code = lastErrno();
-  if (code === "EAGAIN" || code === "EINTR") return undefined;
-  throw new SysError({ code, syscall: "recv" });
+  return checkRead("recv", libc().recv(fd, buffer, buffer.length, MSG_DONTWAIT));
 }
 
 /** Sends one message on a bound socket. A full queue fails with EAGAIN or ENOBUFS. */
@@ -320,16 +327,22 @@ export function openEventDescriptor(): number {
 
 /** Reads at most `buffer.length` bytes. Undefined if there are none. */
 export function read(fd: number, buffer: Uint8Array): number | undefined {
-  const length = libc().read(fd, buffer, buffer.length);
-  if (length >= 0) return length;
-  const code = lastErrno();
-  if (code === "EAGAIN" || code === "EINTR") return undefined;
-  throw new SysError({ code, syscall: "read" });
+  return checkRead("read", libc().read(fd, buffer, buffer.length));
 }
 
 /** Closes a descriptor. */
 export function close(fd: number): void {
   checkErrno("close", libc().close(fd));
+}
+
+/** Runs `prepare`, which sets up a new descriptor, and closes the descriptor if that throws. */
+export function closeOnError<Result>(fd: number, prepare: () => Result): Result {
+  try {
+    return prepare();
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
 }
 
 /** Moves the calling thread, and the threads that it starts later, into a network namespace. */

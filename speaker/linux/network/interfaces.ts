@@ -6,6 +6,7 @@
 import {
   bindNetlink,
   close,
+  closeOnError,
   hostByteOrder,
   openNetlinkDescriptor,
   PollSet,
@@ -75,16 +76,13 @@ const MAX_DUMPS = 3;
  */
 export function watchInterfaces(): InterfaceMonitor {
   const fd = openNetlinkDescriptor();
-  try {
+  return closeOnError(fd, () => {
     setReceiveBuffer(fd, SOCKET_BUFFER_BYTES);
     bindNetlink(fd, LINK_GROUP | IPV4_ADDRESS_GROUP | IPV6_ADDRESS_GROUP);
     const monitor = new NetlinkInterfaceMonitor(fd);
     monitor.refresh();
     return monitor;
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+  });
 }
 
 class NetlinkInterfaceMonitor implements InterfaceMonitor {

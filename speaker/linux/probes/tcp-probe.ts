@@ -1,7 +1,7 @@
 /** A non-blocking TCP probe, which only finds out whether a host responds. */
 
 import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
-import { close } from "../libc.ts";
+import { close, closeOnError } from "../libc.ts";
 import type { IpEndpoint } from "../sockets/socket-address.ts";
 
 /** One attempt to open a TCP connection. No data is sent. */
@@ -25,12 +25,7 @@ export interface TcpProbe {
  */
 export function connectTcp(to: IpEndpoint): TcpProbe {
   const fd = openIpDescriptor(to.address, "tcp");
-  try {
-    connectIp(fd, to);
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+  closeOnError(fd, () => connectIp(fd, to));
   return {
     fd,
     connected: () => connectionState(fd),

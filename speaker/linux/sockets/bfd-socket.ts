@@ -22,9 +22,10 @@ import {
 } from "../libc-inet.ts";
 import {
   allocateFixed,
+  checkRead,
   close,
+  closeOnError,
   hostByteOrder,
-  lastErrno,
   libc,
   MSG_DONTWAIT,
   SOL_SOCKET,
@@ -200,15 +201,6 @@ export function isOnOwnNetwork(address: string): boolean {
   );
 }
 
-function closeOnError(fd: number, prepare: () => void): void {
-  try {
-    prepare();
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
-}
-
 /** Binds to the first free source port. Each session needs a port of its own. */
 function bindToSourcePort(fd: number, address: string): void {
   for (let port = FIRST_SOURCE_PORT; ; port++) {
@@ -239,12 +231,8 @@ function receiveWithTtl(fd: number): ReceivedBfdPacket | undefined {
   new BigUint64Array(memory, IOVEC_AT, 2).set([start + BigInt(DATA_AT), BigInt(MAX_PACKET_BYTES)]);
   const nameLength = new Uint32Array(memory, 8, 1);
   nameLength[0] = SOCKADDR_IN6_LENGTH;
-  const length = libc().recvmsg(fd, new Uint8Array(memory), MSG_DONTWAIT);
-  if (length < 0) {
-    const code = lastErrno();
-    if (code === "EAGAIN" || code === "EINTR") return undefined;
-    throw new SysError({ code, syscall: "recvmsg" });
-  }
+  const length = checkRead("recvmsg", libc().recvmsg(fd, new Uint8Array(memory), MSG_DONTWAIT));
+  if (length === undefined) return undefined;
   const name = new Uint8Array(memory, NAME_AT, nameLength[0]);
   const { address } = decodeSocketAddress(name, hostByteOrder);
   const scope =

@@ -5,7 +5,7 @@
 
 import { familyOf, type IpFamily } from "../../../lib/net/ip-address.ts";
 import { bindIp, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
-import { attachFilter, type BpfInstruction, close } from "../libc.ts";
+import { attachFilter, type BpfInstruction, close, closeOnError } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import { JUMP_IF_EQUAL, RETURN } from "./bpf.ts";
 
@@ -93,13 +93,10 @@ function echoRequest(family: IpFamily, identifier: number): Uint8Array {
 export function openIcmpSocket({ address, identifier }: IcmpSocketOptions): IcmpSocket {
   const family = familyOf(address);
   const fd = openIpDescriptor(address, "icmp");
-  try {
+  closeOnError(fd, () => {
     attachFilter(fd, replyFilter(family, identifier));
     bindIp(fd, { address, port: 0 });
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+  });
   const request = echoRequest(family, identifier);
   // Only the sender of a reply matters. The filter has checked the rest.
   const buffer = new Uint8Array(1);

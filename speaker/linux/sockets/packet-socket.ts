@@ -9,6 +9,7 @@ import {
   bindPacket,
   type BpfInstruction,
   close,
+  closeOnError,
   openPacketDescriptor,
   receive,
   send,
@@ -269,14 +270,11 @@ function openPacketSocket({
   readonly filter: readonly BpfInstruction[];
 }): PacketSocket {
   const fd = openPacketDescriptor();
-  try {
+  closeOnError(fd, () => {
     // The filter is set before the socket is bound, so that no unwanted frame arrives.
     attachFilter(fd, filter);
     bindPacket(fd, { interfaceIndex, etherType });
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+  });
   let open = true;
   const mustBeOpen = (syscall: string): void => {
     if (!open) throw new SysError({ code: "EBADF", syscall });

@@ -5,7 +5,7 @@
 
 import { familyOf } from "../../../lib/net/ip-address.ts";
 import { bindIp, localEndpoint, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
-import { close, setReceiveBuffer } from "../libc.ts";
+import { close, closeOnError, setReceiveBuffer } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import type { IpEndpoint } from "./socket-address.ts";
 
@@ -56,15 +56,11 @@ export const MAX_DATAGRAM_BYTES = 65_535;
  */
 export function openUdpSocket(at: IpEndpoint): UdpSocket {
   const fd = openIpDescriptor(at.address, "udp");
-  let endpoint: IpEndpoint;
-  try {
+  const endpoint = closeOnError(fd, () => {
     setReceiveBuffer(fd, RECEIVE_BUFFER_BYTES);
     bindIp(fd, at);
-    endpoint = localEndpoint(fd);
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+    return localEndpoint(fd);
+  });
   let isOpen = true;
   const mustBeOpen = (syscall: string): void => {
     if (!isOpen) throw new SysError({ code: "EBADF", syscall });
