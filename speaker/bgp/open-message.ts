@@ -6,7 +6,7 @@
 import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import { DecodeError } from "../wire/decode-error.ts";
+import { tryDecode } from "../wire/decode-error.ts";
 import { BgpError, NotificationReason } from "./notification-message.ts";
 
 /** The fields and capabilities of an OPEN message. "Speaker" here means either end of a session. */
@@ -192,11 +192,7 @@ function readCapabilities(list: ByteReader, found: Capabilities): void {
     const code = list.u8();
     const length = list.u8();
     if (length > list.remaining) return;
-    try {
-      readCapability(code, list.within(length), found);
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-    }
+    tryDecode(() => readCapability(code, list.within(length), found));
   }
 }
 

@@ -1,7 +1,7 @@
 /** Conflict detection: what an ARP or NDP frame says about the location of an IP address. */
 
 import { formatIpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
-import { DecodeError } from "../wire/decode-error.ts";
+import { tryDecode } from "../wire/decode-error.ts";
 import { BROADCAST_MAC, type MacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket } from "./arp-packet.ts";
 import { decodeNeighborMessage } from "./ndp-packet.ts";
@@ -31,13 +31,8 @@ export function decodeAddressBinding(
   bytes: Uint8Array,
   family: IpFamily,
 ): AddressBinding | undefined {
-  try {
-    const binding = family === "IPv4" ? bindingInArp(bytes) : bindingInNdp(bytes);
-    return binding !== undefined && isUnicastMac(binding.mac) ? binding : undefined;
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return undefined;
-  }
+  const binding = tryDecode(() => (family === "IPv4" ? bindingInArp(bytes) : bindingInNdp(bytes)));
+  return binding !== undefined && isUnicastMac(binding.mac) ? binding : undefined;
 }
 
 /**

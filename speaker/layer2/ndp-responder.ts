@@ -13,13 +13,12 @@
  */
 
 import { formatIpAddress } from "../../lib/net/ip-address.ts";
-import { DecodeError } from "../wire/decode-error.ts";
+import { tryDecode } from "../wire/decode-error.ts";
 import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
 import { type MacAddress, macAddressToBytes, ZERO_MAC } from "../wire/mac-address.ts";
 import {
   decodeNeighborMessage,
   encodeNeighborMessage,
-  type NeighborMessage,
   type NeighborSolicitation,
 } from "./ndp-packet.ts";
 import type { ResponderResult, ReceivingInterface } from "./responder.ts";
@@ -34,13 +33,8 @@ export function answerSolicitation(
   bytes: Uint8Array,
   { mac, macFor, tokenFor }: ReceivingInterface,
 ): ResponderResult {
-  let solicitation: NeighborMessage;
-  try {
-    solicitation = decodeNeighborMessage(bytes);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return { kind: "dropped", reason: "malformed" };
-  }
+  const solicitation = tryDecode(() => decodeNeighborMessage(bytes));
+  if (solicitation === undefined) return { kind: "dropped", reason: "malformed" };
   if (solicitation.kind !== "solicitation") return { kind: "dropped", reason: "notRequest" };
   const { ethernetDestination, ethernetSource, source, target, token: probe } = solicitation;
   if (ethernetDestination !== mac && !ethernetDestination.startsWith(MULTICAST_PREFIX)) {

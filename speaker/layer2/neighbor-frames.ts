@@ -1,7 +1,7 @@
 /** Address resolution: encodes requests and decodes replies. ARP for IPv4, NDP for IPv6. */
 
 import { type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { DecodeError } from "../wire/decode-error.ts";
+import { tryDecode } from "../wire/decode-error.ts";
 import { isLinkLocal, multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
@@ -115,12 +115,7 @@ export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): Neighbo
     ? mayBeAdvertisement(bytes)
     : bytes[ARP_OPERATION_LOW_BYTE] === ArpOperation.reply;
   if (!mayBeReply) return undefined;
-  try {
-    return isIpv6 ? advertisementIn(bytes) : replyIn(bytes);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return undefined;
-  }
+  return tryDecode(() => (isIpv6 ? advertisementIn(bytes) : replyIn(bytes)));
 }
 
 /**

@@ -13,9 +13,9 @@
  */
 
 import { formatIpAddress } from "../../lib/net/ip-address.ts";
-import { DecodeError } from "../wire/decode-error.ts";
+import { tryDecode } from "../wire/decode-error.ts";
 import { BROADCAST_MAC, type MacAddress } from "../wire/mac-address.ts";
-import { ArpOperation, type ArpPacket, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
+import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 
 /** The interface that received a frame, and the VIPs for which this node answers there. */
 export interface ReceivingInterface {
@@ -83,19 +83,12 @@ export type ResponderResult = Reply | Dropped;
  * Returns the ARP reply that answers a received frame, or the reason why the frame gets none. A
  * malformed frame causes no exception.
  */
-export function answerArp(bytes: Uint8Array, receiver: ReceivingInterface): ResponderResult {
-  try {
-    return answerTo(decodeArpPacket(bytes), receiver);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return { kind: "dropped", reason: "malformed" };
-  }
-}
-
-function answerTo(
-  request: ArpPacket,
+export function answerArp(
+  bytes: Uint8Array,
   { mac, macFor, tokenFor }: ReceivingInterface,
 ): ResponderResult {
+  const request = tryDecode(() => decodeArpPacket(bytes));
+  if (request === undefined) return { kind: "dropped", reason: "malformed" };
   if (request.operation !== ArpOperation.request) return { kind: "dropped", reason: "notRequest" };
   if (request.ethernetDestination !== BROADCAST_MAC && request.ethernetDestination !== mac) {
     return { kind: "dropped", reason: "notForUs" };

@@ -6,7 +6,7 @@
 
 import { type IpAddress, ipAddressToBytes } from "../../lib/net/ip-address.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import { DecodeError } from "../wire/decode-error.ts";
+import { tryDecode } from "../wire/decode-error.ts";
 import { internetChecksum } from "../wire/internet-checksum.ts";
 import {
   type TcpAttempt,
@@ -80,7 +80,7 @@ export function decodeHostAnswer(
   frame: Uint8Array,
   checkOf: (address: string) => HostCheck | undefined,
 ): string | undefined {
-  try {
+  return tryDecode(() => {
     const { source, protocol, rest } = decodeIpFrame(frame);
     const check = checkOf(source);
     if (check === undefined) return undefined;
@@ -91,10 +91,7 @@ export function decodeHostAnswer(
     rest.skip(3);
     const isOurs = rest.u16() === check.sourcePort && rest.u16() === (check.sequence & 0xffff);
     return isOurs ? source : undefined;
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return undefined;
-  }
+  });
 }
 
 function isTcpAnswer(frame: Uint8Array, check: HostCheck): boolean {

@@ -20,3 +20,13 @@ export class DecodeError extends Error {
     this.clause = options.clause;
   }
 }
+
+/** Runs a decoder. Returns undefined if it throws a DecodeError, and rethrows any other error. */
+export function tryDecode<Result>(decode: () => Result): Result | undefined {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}

@@ -13,7 +13,7 @@ import {
 import type { Random } from "../state-machine/machine.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import { DecodeError } from "./decode-error.ts";
+import { tryDecode } from "./decode-error.ts";
 import { internetChecksum } from "./internet-checksum.ts";
 import { type MacAddress, macAddressToBytes } from "./mac-address.ts";
 
@@ -166,15 +166,12 @@ export function decodeTcpAnswer(
   attempts: ReadonlyMap<number, TcpAttempt>,
 ): TcpAnswer | undefined {
   if (isArpFrame(frame)) return undefined;
-  try {
+  return tryDecode(() => {
     const packet = decodeIpFrame(frame);
     return packet.protocol === PROTOCOL.tcp
       ? readTcp(packet, attempts)
       : readIcmpError(packet, attempts);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  });
 }
 
 /** Whether the frame has the EtherType of ARP. */
