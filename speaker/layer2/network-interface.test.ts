@@ -1,12 +1,8 @@
 import { expect, test } from "vitest";
 import { parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
-import {
-  type LinkState,
-  MAX_ANNOUNCING_INTERFACES,
-  networkInterfaces,
-} from "./network-interface.ts";
+import { type Link, MAX_ANNOUNCING_INTERFACES, networkInterfaces } from "./network-interface.ts";
 
-const good: LinkState = {
+const good: Link = {
   index: 2,
   name: "eth0",
   up: true,
@@ -17,7 +13,7 @@ const good: LinkState = {
 };
 const { mac: _mac, ...withoutMac } = good;
 
-test.each<[string | undefined, LinkState]>([
+test.each<[string | undefined, Link]>([
   [undefined, good],
   ["down", { ...good, up: false, carrier: false }],
   ["noCarrier", { ...good, carrier: false }],

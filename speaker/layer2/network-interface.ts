@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isIpv6 } from "../../lib/net/ip-address.ts";
 import { type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 
-/** An address of this node, as canonical text. */
+/** An address of this node, as canonical text, with the length of its subnet's prefix. */
 export interface OwnAddress {
   readonly address: string;
   readonly prefixLength: number;
@@ -56,17 +56,23 @@ type UnusableReason =
   | "noMac"
   | "tooMany";
 
-/** The properties of an interface, with the kernel's names. */
-export interface LinkState {
+/** An interface, as the kernel describes it. */
+export interface Link {
   readonly index: number;
   readonly name: string;
+  /** Whether the interface is administratively up (IFF_UP). */
   readonly up: boolean;
+  /** Whether the interface has a carrier (IFF_LOWER_UP). */
   readonly carrier: boolean;
   readonly broadcast: boolean;
   readonly noArp: boolean;
+  /** The driver of a virtual interface, such as "bridge" or "veth". */
   readonly driver?: string;
+  /** Index of the bridge, bond, or VRF that the interface belongs to. */
   readonly master?: number;
+  /** The MAC address. Absent if the link layer has no 6-byte address. */
   readonly mac?: MacAddress;
+  /** The interface's addresses, in the order in which the kernel has reported them. */
   readonly addresses?: readonly OwnAddress[];
 }
 
@@ -82,7 +88,7 @@ export const MAX_ANNOUNCING_INTERFACES = 1_000;
  * the state of the link.
  */
 export function networkInterfaces(
-  links: readonly LinkState[],
+  links: readonly Link[],
   exclude: readonly Pick<RegExp, "test">[],
 ): NetworkInterface[] {
   const withUplink = new Set(links.filter(isUplink).map(({ master }) => master));
@@ -108,14 +114,14 @@ export function networkInterfaces(
 }
 
 /** Whether a port of a bridge leads out of this node. */
-function isUplink({ name, driver = "", carrier }: LinkState): boolean {
+function isUplink({ name, driver = "", carrier }: Link): boolean {
   // If the node is a container, its own NICs are veths too.
   const leadsToGuest = ["veth", "tun", "dummy"].includes(driver) && !name.startsWith("eth");
   return carrier && !leadsToGuest;
 }
 
 function unusableReason(
-  link: LinkState,
+  link: Link,
   exclude: readonly Pick<RegExp, "test">[],
 ): UnusableReason | undefined {
   if (exclude.some((pattern) => pattern.test(link.name))) return "excluded";

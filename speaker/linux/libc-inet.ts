@@ -20,6 +20,7 @@ import {
   encodeSocketAddress,
   familyNumber,
   type IpEndpoint,
+  type ReceivedDatagram,
   SOCKADDR_IN6_LENGTH,
 } from "./sockets/socket-address.ts";
 import { SysError } from "./sys-error.ts";
@@ -57,11 +58,6 @@ const yes = Int32Array.of(1);
 const nameBuffer = new Uint8Array(SOCKADDR_IN6_LENGTH);
 const nameLength = new Uint32Array(1);
 const integer = new Int32Array(1);
-
-/** The length of a received datagram, and the address and port of its sender. */
-export interface ReceivedFrom extends IpEndpoint {
-  readonly length: number;
-}
 
 /**
  * Opens a socket of the address's family. Non-blocking.
@@ -207,7 +203,7 @@ export function sendToIp(fd: number, bytes: Uint8Array, endpoint: IpEndpoint): v
 }
 
 /** Receives one datagram, truncated to the length of `buffer`. Undefined if none is waiting. */
-export function receiveFromIp(fd: number, buffer: Uint8Array): ReceivedFrom | undefined {
+export function receiveFromIp(fd: number, buffer: Uint8Array): ReceivedDatagram | undefined {
   nameLength[0] = nameBuffer.length;
   const result = libc().recvfrom(fd, buffer, buffer.length, MSG_DONTWAIT, nameBuffer, nameLength);
   const length = checkRead("recvfrom", result);

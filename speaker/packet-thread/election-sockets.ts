@@ -4,14 +4,15 @@
  */
 
 import type { ElectionInput } from "../election/election-protocol.ts";
-import type { Poller } from "../linux/poll.ts";
-import type { TcpProbe } from "../linux/probes/tcp-probe.ts";
-import type { IcmpSocket, IcmpSocketOptions } from "../linux/sockets/icmp-socket.ts";
 import type { IpEndpoint } from "../linux/sockets/socket-address.ts";
 import { MAX_DATAGRAM_BYTES, type UdpSocket } from "../linux/sockets/udp-socket.ts";
 import { SysError } from "../linux/sys-error.ts";
 import type { Instant } from "../state-machine/machine.ts";
-import { LivenessProber } from "./liveness-prober.ts";
+import {
+  LivenessProber,
+  type LivenessProberOptions,
+  type LivenessProberSystem,
+} from "./liveness-prober.ts";
 import { NetworkFailures } from "./network-failures.ts";
 import type { ElectionIo, ElectionIoOutput } from "./packet-loop-system.ts";
 
@@ -19,22 +20,8 @@ import type { ElectionIo, ElectionIoOutput } from "./packet-loop-system.ts";
  * The system calls that the sockets need. Tests pass fakes. Every function that opens something
  * throws SysError.
  */
-export interface ElectionSocketsSystem {
-  readonly poller: Pick<Poller, "add" | "remove">;
+export interface ElectionSocketsSystem extends LivenessProberSystem {
   openUdpSocket(at: IpEndpoint): UdpSocket;
-  connectTcp(to: IpEndpoint): TcpProbe;
-  openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
-  /** Counts a dropped packet or a failed system call under this reason, for the metrics. */
-  dropped(reason: string): void;
-  warn(event: string, fields: Readonly<Record<string, string | number>>): void;
-}
-
-/** Where the election's sockets listen, and how they recognize their replies. */
-export interface ElectionSocketsOptions {
-  /** Address and port of the UDP socket. All speakers have the same port. */
-  readonly endpoint: IpEndpoint;
-  /** Identifies this process's ICMP echo replies. 16 bits, preferably random. */
-  readonly icmpIdentifier: number;
 }
 
 /**
@@ -61,20 +48,14 @@ export class ElectionSockets implements ElectionIo {
    * @throws SysError with a full sentence if the port is in use or this host doesn't have the
    *   address
    */
-  constructor(options: ElectionSocketsOptions, system: ElectionSocketsSystem) {
+  constructor(options: LivenessProberOptions, system: ElectionSocketsSystem) {
     const { endpoint } = options;
     this.#system = system;
     this.#failures = new NetworkFailures(system);
     this.#port = endpoint.port;
     this.#udp = openOrExplain("UDP", endpoint, () => system.openUdpSocket(endpoint));
     try {
-      const proberOptions = { endpoint, identifier: options.icmpIdentifier };
-      const proberSystem = { ...system, failures: this.#failures };
-      this.#prober = openOrExplain(
-        "ICMP",
-        endpoint,
-        () => new LivenessProber(proberOptions, proberSystem),
-      );
+      this.#prober = openOrExplain("ICMP", endpoint, () => new LivenessProber(options, system));
     } catch (error) {
       this.#udp.close();
       throw error;

@@ -15,23 +15,24 @@ import type { IcmpSocket, IcmpSocketOptions } from "../linux/sockets/icmp-socket
 import type { IpEndpoint } from "../linux/sockets/socket-address.ts";
 import { SysError } from "../linux/sys-error.ts";
 import type { Instant } from "../state-machine/machine.ts";
-import type { NetworkFailures } from "./network-failures.ts";
+import { NetworkFailures, type NetworkFailuresSystem } from "./network-failures.ts";
 
 /** The system calls and counters that a `LivenessProber` needs. Tests pass fakes. */
-export interface LivenessProberSystem {
-  connectTcp(to: IpEndpoint): Connection["stream"];
-  openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
-  dropped(reason: string): void;
+export interface LivenessProberSystem extends NetworkFailuresSystem {
   readonly poller: Pick<Poller, "add" | "remove">;
-  readonly failures: NetworkFailures;
+  connectTcp(to: IpEndpoint): TcpProbe;
+  openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
 }
 
 /** The addresses and identifiers of the liveness probes. */
 export interface LivenessProberOptions {
-  /** Source address of the probes, and the port to probe. */
+  /**
+   * Address and port of the election's UDP socket. Probes come from this address, and go to this
+   * port, which is the same for all speakers.
+   */
   readonly endpoint: IpEndpoint;
-  /** Identifies this process's ICMP echo replies. 16 bits. */
-  readonly identifier: number;
+  /** Identifies this process's ICMP echo replies. 16 bits, preferably random. */
+  readonly icmpIdentifier: number;
 }
 
 /**
@@ -58,6 +59,7 @@ interface Connection {
  */
 export class LivenessProber {
   readonly #system: LivenessProberSystem;
+  readonly #failures: NetworkFailures;
   readonly #endpoint: IpEndpoint;
   readonly #icmp: IcmpSocket;
   /**
@@ -73,10 +75,11 @@ export class LivenessProber {
    */
   constructor(options: LivenessProberOptions, system: LivenessProberSystem) {
     this.#system = system;
+    this.#failures = new NetworkFailures(system);
     this.#endpoint = options.endpoint;
     this.#icmp = system.openIcmpSocket({
       address: options.endpoint.address,
-      identifier: options.identifier,
+      identifier: options.icmpIdentifier,
     });
     system.poller.add(this.#icmp.fd);
   }
@@ -90,7 +93,7 @@ export class LivenessProber {
     try {
       this.#icmp.send(address);
     } catch (error) {
-      this.#system.failures.record(error, "icmpQuestion");
+      this.#failures.record(error, "icmpQuestion");
     }
     return this.#connect(address, now);
   }
@@ -152,7 +155,7 @@ export class LivenessProber {
     if (error instanceof SysError && error.code === "ECONNREFUSED") {
       return [{ kind: "kernelAlive", address }];
     }
-    this.#system.failures.record(error, "tcpQuestion");
+    this.#failures.record(error, "tcpQuestion");
     return [];
   }
 
@@ -171,7 +174,7 @@ export class LivenessProber {
         answers.push({ kind: "kernelAlive", address });
       }
     } catch (error) {
-      this.#system.failures.record(error, "icmpReply");
+      this.#failures.record(error, "icmpReply");
     }
     return answers;
   }

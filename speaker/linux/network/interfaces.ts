@@ -3,6 +3,7 @@
  * is `interfaces-fake.ts`.
  */
 
+import type { Link, OwnAddress } from "../../layer2/network-interface.ts";
 import {
   bindNetlink,
   close,
@@ -22,13 +23,11 @@ import {
   type InterfaceAddress,
   IPV4_ADDRESS_GROUP,
   IPV6_ADDRESS_GROUP,
-  type Link,
   LINK_GROUP,
-  type LinkAddress,
   type NetlinkMessage,
 } from "./netlink-message.ts";
 
-export type { Link } from "./netlink-message.ts";
+export type { Link };
 
 /** A list of the host's network interfaces that netlink events keep up to date. */
 export interface InterfaceMonitor {
@@ -91,7 +90,7 @@ class NetlinkInterfaceMonitor implements InterfaceMonitor {
   readonly #buffer = new Uint8Array(RECEIVE_BUFFER_BYTES);
   readonly #links = new Map<number, Link>();
   /** The addresses of each interface, by its index, and then by "address/prefix length". */
-  readonly #addresses = new Map<number, Map<string, LinkAddress>>();
+  readonly #addresses = new Map<number, Map<string, OwnAddress>>();
   /** Whether events were lost, so that everything must be read again. */
   #isStale = false;
   #isDumping = false;
@@ -212,7 +211,7 @@ class NetlinkInterfaceMonitor implements InterfaceMonitor {
     kind: "address" | "addressRemoved",
     { interfaceIndex, address, prefixLength }: InterfaceAddress,
   ): boolean {
-    const known = this.#addresses.get(interfaceIndex) ?? new Map<string, LinkAddress>();
+    const known = this.#addresses.get(interfaceIndex) ?? new Map<string, OwnAddress>();
     const key = `${address}/${prefixLength}`;
     if (kind === "addressRemoved") return known.delete(key);
     // The kernel reports a known address again whenever a router advertisement renews its lifetime.

@@ -9,15 +9,7 @@ import {
   type IpAddress,
   type IpFamily,
 } from "../../../lib/net/ip-address.ts";
-
-/**
- * This node's end of a connection: the family of the connection, and an address of each family that
- * the router can send packets to.
- */
-export interface LocalEnd {
-  readonly family: IpFamily;
-  readonly addresses: Readonly<Partial<Record<IpFamily, IpAddress>>>;
-}
+import type { LocalEnd } from "../../bgp/session.ts";
 
 /** What makes an address a better or worse next hop than the others of its interface. */
 export interface NextHopHints {
@@ -114,6 +106,6 @@ export function minimalLocalEnd(own: string): LocalEnd {
 }
 
 /** Removes the interface from a link-local address: returns "fe80::1" for "fe80::1%eth0". */
-function withoutZone(address: string): string {
+export function withoutZone(address: string): string {
   return address.split("%", 1).join();
 }

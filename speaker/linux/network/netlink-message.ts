@@ -10,6 +10,7 @@ import {
   ipAddressFromBytes,
   ipAddressToBytes,
 } from "../../../lib/net/ip-address.ts";
+import type { Link, OwnAddress } from "../../layer2/network-interface.ts";
 import { type ByteOrder, ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { MAC_LENGTH, type MacAddress, macAddressFromBytes } from "../../wire/mac-address.ts";
@@ -70,37 +71,8 @@ export const IPV4_ADDRESS_GROUP = 0x10;
 /** Multicast group of changes of IPv6 addresses: RTMGRP_IPV6_IFADDR. */
 export const IPV6_ADDRESS_GROUP = 0x100;
 
-/** An interface, as the kernel describes it. */
-export interface Link {
-  readonly index: number;
-  readonly name: string;
-  /** Whether the interface is administratively up (IFF_UP). */
-  readonly up: boolean;
-  /** Whether the interface has a carrier (IFF_LOWER_UP). */
-  readonly carrier: boolean;
-  readonly broadcast: boolean;
-  readonly noArp: boolean;
-  /** The driver of a virtual interface, such as "bridge" or "veth". */
-  readonly driver?: string;
-  /** Index of the bridge, bond, or VRF that the interface belongs to. */
-  readonly master?: number;
-  /** The MAC address. Absent if the link layer has no 6-byte address. */
-  readonly mac?: MacAddress;
-  /**
-   * The interface's addresses, in the order in which the kernel has reported them. They arrive in
-   * messages of their own.
-   */
-  readonly addresses?: readonly LinkAddress[];
-}
-
-/** An address with the length of its subnet's prefix. `address` is canonical text. */
-export interface LinkAddress {
-  readonly address: string;
-  readonly prefixLength: number;
-}
-
 /** An IP address, and the index of the interface that has it. */
-export interface InterfaceAddress extends LinkAddress {
+export interface InterfaceAddress extends OwnAddress {
   readonly interfaceIndex: number;
 }
 

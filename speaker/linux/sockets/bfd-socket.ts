@@ -46,6 +46,13 @@ export interface BfdReceiver {
   close(): void;
 }
 
+/** The IP family, the UDP port, and the VRF (`device`) on which a socket receives BFD packets. */
+export interface BfdListener {
+  readonly family: IpFamily;
+  readonly port: number;
+  readonly device: string | undefined;
+}
+
 /** An undecoded BFD packet, with its sender and its TTL. */
 export interface ReceivedBfdPacket {
   /**
@@ -129,15 +136,7 @@ let message: { readonly address: bigint; readonly memory: ArrayBuffer } | undefi
  * @throws SysError EADDRINUSE if another program uses the port, ENODEV
  */
 export function openBfdReceiver(
-  {
-    family,
-    port,
-    device,
-  }: {
-    readonly family: IpFamily;
-    readonly port: number;
-    readonly device: string | undefined;
-  },
+  { family, port, device }: BfdListener,
   others: readonly BfdReceiver[] = [],
 ): BfdReceiver {
   const address = family === "IPv4" ? "0.0.0.0" : "::";

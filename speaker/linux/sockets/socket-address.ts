@@ -19,6 +19,14 @@ export interface IpEndpoint {
   readonly port: number;
 }
 
+/**
+ * The number of bytes of a received datagram that were copied, and the address and port of its
+ * sender.
+ */
+export interface ReceivedDatagram extends IpEndpoint {
+  readonly length: number;
+}
+
 /** Linux's address family for IPv4. */
 export const AF_INET = 2;
 /** Linux's address family for IPv6. */

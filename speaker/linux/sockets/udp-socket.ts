@@ -7,15 +7,7 @@ import { familyOf } from "../../../lib/net/ip-address.ts";
 import { bindIp, localEndpoint, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
 import { close, closeOnError, setReceiveBuffer } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
-import type { IpEndpoint } from "./socket-address.ts";
-
-/**
- * The number of bytes of a received datagram that were copied, and the address and port of its
- * sender.
- */
-export interface ReceivedDatagram extends IpEndpoint {
-  readonly length: number;
-}
+import type { IpEndpoint, ReceivedDatagram } from "./socket-address.ts";
 
 /** A bound, non-blocking UDP socket. */
 export interface UdpSocket {

@@ -3,26 +3,21 @@
  * pods. While the API server can't be reached, the last list stays in use.
  */
 import { compareText } from "../../../lib/compare-text.ts";
-import type { KubeClient } from "../../../lib/kube/client.ts";
-import { Informer } from "../../../lib/kube/informer.ts";
+import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { isMetalLb } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
 import type { CachedPod } from "../../../lib/kube/strip.ts";
 import { formatIpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { nonEmpty } from "../../../lib/non-empty.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
-import type { Clock } from "../../../lib/runtime/clock.ts";
-import type { Logger } from "../../../lib/runtime/log.ts";
-import type { Random } from "../../../lib/runtime/random.ts";
 import type { ListedPeer } from "../../election/election-protocol.ts";
 import { UNREACHABLE_AFTER_MS } from "../../election/membership/member-reports.ts";
 
 /** The settings, dependencies, and callback of `SpeakerPods`. */
-export interface SpeakerPodsOptions {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface SpeakerPodsOptions extends Pick<
+  InformerOptions<Pod>,
+  "client" | "clock" | "random" | "log"
+> {
   readonly node: string;
   readonly namespace: string;
   /** Kubernetes label selector of the speakers' pods (`--ml-labels`). */
