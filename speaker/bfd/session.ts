@@ -13,6 +13,7 @@
 
 import type { BfdProfile } from "../../lib/config/bgp/bfd-profile.ts";
 import {
+  earliest,
   type Instant,
   isDue,
   LONG_AGO,
@@ -94,9 +95,7 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 
   nextTimeout(): Instant | undefined {
-    return this.#sendAt === undefined || this.#detectAt === undefined
-      ? (this.#sendAt ?? this.#detectAt)
-      : Math.min(this.#sendAt, this.#detectAt);
+    return earliest(this.#sendAt, this.#detectAt);
   }
 
   handle(input: BfdInput, now: Instant): BfdOutput[] {

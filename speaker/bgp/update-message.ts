@@ -78,7 +78,7 @@ export function encodeAnnouncements(
   const common = encodeCommonAttributes(first, context);
   const address = ipAddressToBytes(nextHop);
   if (nextHop.family === "IPv4") {
-    const attributes = concat([common, attribute(WELL_KNOWN, Attribute.nextHop, address)]);
+    const attributes = Buffer.concat([common, attribute(WELL_KNOWN, Attribute.nextHop, address)]);
     return pack(routes, attributes.length + 4).map((prefixes) => update({ attributes, prefixes }));
   }
   const head = new ByteWriter(5 + address.length)
@@ -91,8 +91,8 @@ export function encodeAnnouncements(
   // MP_REACH_NLRI comes first, so that the peer finds the prefixes even if it can't read another
   // attribute. RFC 7606 section 5.1.
   return pack(routes, common.length + head.length + 8).map((prefixes) => {
-    const reach = attribute(OPTIONAL, Attribute.mpReach, concat([head, prefixes]));
-    return update({ attributes: concat([reach, common]) });
+    const reach = attribute(OPTIONAL, Attribute.mpReach, Buffer.concat([head, prefixes]));
+    return update({ attributes: Buffer.concat([reach, common]) });
   });
 }
 
@@ -108,7 +108,7 @@ export function encodeWithdrawals(
   }
   const head = Uint8Array.of(0, AFI[first.family], SAFI_UNICAST);
   return pack(prefixes, head.length + 8).map((packed) =>
-    update({ attributes: attribute(OPTIONAL, Attribute.mpUnreach, concat([head, packed])) }),
+    update({ attributes: attribute(OPTIONAL, Attribute.mpUnreach, Buffer.concat([head, packed])) }),
   );
 }
 
@@ -150,7 +150,7 @@ function encodeCommonAttributes(
       attribute(OPTIONAL_TRANSITIVE, Attribute.extendedCommunities, encodeBandwidth(asn, pods)),
     );
   }
-  return concat(attributes);
+  return Buffer.concat(attributes);
 }
 
 /**
@@ -158,7 +158,7 @@ function encodeCommonAttributes(
  * this node's share in weighted ECMP.
  */
 function encodeBandwidth(asn: number, pods: number): Uint8Array {
-  return concat(
+  return Buffer.concat(
     Object.values(LINK_BANDWIDTH).map((type) => {
       const community = new DataView(new ArrayBuffer(8));
       community.setUint16(0, type);
@@ -228,11 +228,5 @@ function pack(prefixes: readonly Prefix[], used: number): Uint8Array[] {
 function numbers(values: readonly number[]): Uint8Array {
   const writer = new ByteWriter(4 * values.length);
   for (const value of values) writer.u32(value);
-  return writer.finish();
-}
-
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const writer = new ByteWriter(parts.reduce((sum, { length }) => sum + length, 0));
-  for (const part of parts) writer.bytes(part);
   return writer.finish();
 }

@@ -1,6 +1,5 @@
 /** Decides which interfaces can announce an address. */
 
-import { isDeepStrictEqual } from "node:util";
 import { isIpv6 } from "../../lib/net/ip-address.ts";
 import { type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 
@@ -132,12 +131,4 @@ function unusableReason(
   if (!link.up) return "down";
   if (!link.carrier) return "noCarrier";
   return undefined;
-}
-
-/** Whether two lists have the same interfaces with the same properties, in the same order. */
-export function sameNetworkInterfaces(
-  a: readonly NetworkInterface[],
-  b: readonly NetworkInterface[],
-): boolean {
-  return isDeepStrictEqual(a, b);
 }

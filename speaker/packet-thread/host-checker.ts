@@ -12,7 +12,7 @@ import { ownAddressFor, subnetsOf } from "../layer2/neighbor-frames.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import type { Poller } from "../linux/poll.ts";
 import type { HostCheckPorts, PacketSocket } from "../linux/sockets/packet-socket.ts";
-import { type Instant, isDue, LONG_AGO, type Random } from "../state-machine/machine.ts";
+import { earliest, type Instant, isDue, LONG_AGO, type Random } from "../state-machine/machine.ts";
 import { isLinkLocal } from "../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../wire/mac-address.ts";
 import { randomSourcePort } from "../wire/tcp-frame.ts";
@@ -147,8 +147,7 @@ export class HostChecker implements LoopPart {
 
   nextTimeout(): Instant | undefined {
     if (this.#queued.size > 0) return this.#nextBatchAt;
-    if (this.#sockets.size === 0) return undefined;
-    return Math.min(...[...this.#sockets.values()].map(({ closeAt }) => closeAt));
+    return earliest(...[...this.#sockets.values()].map(({ closeAt }) => closeAt));
   }
 
   close(): void {

@@ -5,17 +5,14 @@
  * `ConnectivityMonitor`. Failures of the network are counted and never thrown.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { familyOf, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { FromPacketThread, GatewayRoute } from "../both-threads/thread-protocol.ts";
 import type { AddressReply, ElectionInput } from "../election/election-protocol.ts";
 import { ConnectivityMonitor, type OutgoingFrame } from "../layer2/connectivity-monitor.ts";
 import { withInterfaceRoles } from "../layer2/interface-roles.ts";
 import { encodeNeighborRequest, subnetsOf } from "../layer2/neighbor-frames.ts";
-import {
-  type NetworkInterface,
-  networkInterfaces,
-  sameNetworkInterfaces,
-} from "../layer2/network-interface.ts";
+import { type NetworkInterface, networkInterfaces } from "../layer2/network-interface.ts";
 import type { InterfaceMonitor } from "../linux/network/interfaces.ts";
 import type { Poller } from "../linux/poll.ts";
 import type { PacketSocket } from "../linux/sockets/packet-socket.ts";
@@ -207,7 +204,7 @@ export class InterfaceSockets implements LoopPart {
     const withIpv6 = usable.filter((link) => link.hasIpv6 === true);
     this.#closeAllBut("IPv4", new Set(usable.map(({ index }) => index)));
     this.#closeAllBut("IPv6", new Set(withIpv6.map(({ index }) => index)));
-    if (kind === "interfaces" && sameNetworkInterfaces(this.#interfaces, current)) return [];
+    if (kind === "interfaces" && isDeepStrictEqual(this.#interfaces, current)) return [];
     this.#interfaces = current;
     this.layer2.keepClientsOf(new Set(current.map(({ index }) => index)));
     this.#connectivity.setInterfaces(usable);

@@ -54,7 +54,6 @@ const IFA_ADDRESS = 1;
 const IFA_LOCAL = 2;
 const RTA_DST = 1;
 const RTA_OIF = 4;
-const AF_UNSPEC = 0;
 const AF_INET = 2;
 const AF_INET6 = 10;
 const AF_BRIDGE = 7;
@@ -95,27 +94,26 @@ export type NetlinkMessage =
 
 /** Requests all links. Shape: 32 bytes. */
 export function encodeLinkDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
-  const writer = new ByteWriter(HEADER_LENGTH + LINK_HEADER_LENGTH, order);
-  writer
-    .u32(HEADER_LENGTH + LINK_HEADER_LENGTH)
-    .u16(RTM_GETLINK)
-    .u16(NLM_F_REQUEST | NLM_F_DUMP)
-    .u32(sequence)
-    .u32(0);
-  writer.u8(0).u8(0).u16(0).u32(0).u32(0).u32(0);
-  return writer.finish();
+  return encodeDumpRequest(RTM_GETLINK, LINK_HEADER_LENGTH, sequence, order);
 }
 
 /** Requests all addresses. Shape: 24 bytes. */
 export function encodeAddressDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
-  const writer = new ByteWriter(HEADER_LENGTH + ADDRESS_HEADER_LENGTH, order);
-  writer
-    .u32(HEADER_LENGTH + ADDRESS_HEADER_LENGTH)
-    .u16(RTM_GETADDR)
-    .u16(NLM_F_REQUEST | NLM_F_DUMP)
-    .u32(sequence)
-    .u32(0);
-  return writer.u8(AF_UNSPEC).u8(0).u16(0).u32(0).finish();
+  return encodeDumpRequest(RTM_GETADDR, ADDRESS_HEADER_LENGTH, sequence, order);
+}
+
+/** Requests a full list. The body has only zeros, which select all families (AF_UNSPEC). */
+function encodeDumpRequest(
+  type: number,
+  bodyLength: number,
+  sequence: number,
+  order: ByteOrder,
+): Uint8Array {
+  const length = HEADER_LENGTH + bodyLength;
+  const flags = NLM_F_REQUEST | NLM_F_DUMP;
+  const writer = new ByteWriter(length, order);
+  writer.u32(length).u16(type).u16(flags).u32(sequence).u32(0);
+  return writer.bytes(new Uint8Array(bodyLength)).finish();
 }
 
 /** Requests the route to an address. Shape: 36 bytes for IPv4, and 48 for IPv6. */
@@ -196,22 +194,20 @@ function decodeLink(type: number, body: ByteReader): NetlinkMessage | undefined 
   // change then.
   if (family === AF_BRIDGE) return undefined;
   if (type === RTM_DELLINK) return { kind: "linkRemoved", index };
-  const attributes = decodeAttributes(body);
+  const { name, isWirelessEvent, ...optional } = decodeAttributes(body);
   // Wireless extensions send a similar message that contains little more than a name.
-  if (attributes.isWirelessEvent === true) return undefined;
-  if (attributes.name === undefined) throw body.error("link without a name", "rtnetlink(7)");
+  if (isWirelessEvent === true) return undefined;
+  if (name === undefined) throw body.error("link without a name", "rtnetlink(7)");
   return {
     kind: "link",
     link: {
       index,
-      name: attributes.name,
+      name,
       up: (flags & IFF_UP) !== 0,
       carrier: (flags & IFF_LOWER_UP) !== 0,
       broadcast: (flags & IFF_BROADCAST) !== 0,
       noArp: (flags & IFF_NOARP) !== 0,
-      ...(attributes.driver === undefined ? {} : { driver: attributes.driver }),
-      ...(attributes.master === undefined ? {} : { master: attributes.master }),
-      ...(attributes.mac === undefined ? {} : { mac: attributes.mac }),
+      ...optional,
     },
   };
 }

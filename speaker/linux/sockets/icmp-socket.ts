@@ -4,6 +4,9 @@
  */
 
 import { familyOf, type IpFamily } from "../../../lib/net/ip-address.ts";
+import { ByteWriter } from "../../wire/byte-writer.ts";
+import { internetChecksum } from "../../wire/internet-checksum.ts";
+import { setChecksum } from "../../wire/tcp-frame.ts";
 import { bindIp, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
 import { attachFilter, type BpfInstruction, close, closeOnError } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
@@ -69,20 +72,11 @@ function replyFilter(family: IpFamily, identifier: number): readonly BpfInstruct
 /** An echo request without data. The sequence number is always 0: any reply will do. */
 function echoRequest(family: IpFamily, identifier: number): Uint8Array {
   const type = ECHO_TYPES[family].request;
+  const request = new ByteWriter(8).u8(type).u8(0).u16(0).u16(identifier).u16(0).finish();
   // The kernel fills in the checksum of ICMPv6, because the checksum covers the source address,
   // which the kernel chooses (RFC 3542 §3.1).
-  const sum = (type << 8) + identifier;
-  const checksum = family === "IPv6" ? 0 : ~((sum & 0xffff) + (sum >> 16)) & 0xffff;
-  return Uint8Array.of(
-    type,
-    0,
-    checksum >> 8,
-    checksum & 0xff,
-    identifier >> 8,
-    identifier & 0xff,
-    0,
-    0,
-  );
+  if (family === "IPv4") setChecksum(request, 2, internetChecksum(0, request));
+  return request;
 }
 
 /**

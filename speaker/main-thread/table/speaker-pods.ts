@@ -7,7 +7,7 @@ import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { isMetalLb } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
 import type { CachedPod } from "../../../lib/kube/strip.ts";
-import { formatIpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpFamily, tryParseIpAddress } from "../../../lib/net/ip-address.ts";
 import { nonEmpty } from "../../../lib/non-empty.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
 import type { ListedPeer } from "../../election/election-protocol.ts";
@@ -168,12 +168,9 @@ function addressOf({ spec, status }: Pod, family: IpFamily): string | undefined 
   const podIps = [status?.podIP, ...(status?.podIPs ?? []).map(({ ip }) => ip)];
   for (const text of [...podIps, ...hostIps].map(nonEmpty)) {
     if (text === undefined) continue;
-    try {
-      const address = parseIpAddress(text);
-      if (address.family === family) return formatIpAddress(address);
-    } catch {
-      // Skip text that isn't an IP address. The API server should have refused it.
-    }
+    // Skip text that isn't an IP address. The API server should have refused it.
+    const address = tryParseIpAddress(text);
+    if (address?.family === family) return formatIpAddress(address);
   }
   return undefined;
 }
