@@ -5,12 +5,15 @@
 
 import { execFileSync } from "node:child_process";
 import { inNetworkNamespace } from "../../lab/network-namespace.ts";
+import type { BpfInstruction } from "../../speaker/linux/libc.ts";
 import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
-import {
-  acceptAllFilter,
-  openArpSocket,
-  type PacketSocket,
-} from "../../speaker/linux/sockets/packet-socket.ts";
+import { RETURN } from "../../speaker/linux/sockets/bpf.ts";
+import { openArpSocket, type PacketSocket } from "../../speaker/linux/sockets/packet-socket.ts";
+
+/** A filter for a packet socket that accepts every frame of the socket's EtherType. */
+export const acceptAllFilter: readonly BpfInstruction[] = [
+  { code: RETURN, jt: 0, jf: 0, k: 0xffff },
+];
 
 /** Two network namespaces whose interfaces eth0 are the ends of one veth pair. */
 export interface VethPair {

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { BRIEFLY_MS, receive } from "../../../test/netns/receive.ts";
-import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
-import { FakePacketNetwork } from "./packet-socket-fake.ts";
 import {
   acceptAllFilter,
-  openArpSocket,
-  openNdpSocket,
-  type PacketSocket,
-} from "./packet-socket.ts";
+  makeVethPair,
+  openClient,
+  whyNoNamespaces,
+} from "../../../test/netns/veth-pair.ts";
+import { FakePacketNetwork } from "./packet-socket-fake.ts";
+import { openArpSocket, openNdpSocket, type PacketSocket } from "./packet-socket.ts";
 
 /** A broadcast ARP request of 42 bytes. `tag` identifies it. */
 function frame(mark: number, etherType = 0x0806): Uint8Array {

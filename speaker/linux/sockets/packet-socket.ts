@@ -119,11 +119,6 @@ function onlyOn(interfaceIndex: number, filter: readonly BpfInstruction[]): BpfI
   ];
 }
 
-/** Accepts every frame of the socket's EtherType: for clients in tests. */
-export const acceptAllFilter: readonly BpfInstruction[] = [
-  { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
-];
-
 /**
  * Opens a packet socket for ARP on an interface, with a filter in the kernel. Needs CAP_NET_RAW.
  *
