@@ -41,7 +41,8 @@ export interface GracefulRestart {
 const VERSION = 4;
 /** The placeholder for a four-octet ASN in a two-octet field. RFC 6793 section 9. */
 export const AS_TRANS = 23_456;
-const MAX_TWO_OCTET_ASN = 0xffff;
+/** The highest ASN that fits into a two-octet field. */
+export const MAX_TWO_OCTET_ASN = 0xffff;
 const CAPABILITIES_PARAMETER = 2;
 /** If the first parameter has this type, all lengths have two octets. RFC 9072 section 2. */
 const EXTENDED_LENGTHS = 255;

@@ -9,7 +9,7 @@ import { ipAddressToBytes, type IpAddress, type IpFamily } from "../../lib/net/i
 import type { Prefix, Route } from "../../lib/placement/route.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import { MAX_BODY_LENGTH } from "./message-stream.ts";
-import { AFI, AS_TRANS, SAFI_UNICAST } from "./open-message.ts";
+import { AFI, AS_TRANS, MAX_TWO_OCTET_ASN, SAFI_UNICAST } from "./open-message.ts";
 
 /** The properties of a session that decide how its UPDATE messages are encoded. */
 export interface UpdateContext {
@@ -56,7 +56,6 @@ const EXTENDED_LENGTH = 0x10;
 const MAX_SHORT_LENGTH = 0xff;
 const ORIGIN_IGP = 0;
 const AS_SEQUENCE = 2;
-const MAX_TWO_OCTET_ASN = 0xffff;
 /**
  * Type and subtype of the two forms of the link bandwidth community. FRR 10.3 reads only the
  * transitive one, and Cisco IOS XE only the other. RFC 10005 allows one of each, with equal values.

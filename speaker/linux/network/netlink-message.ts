@@ -14,6 +14,7 @@ import type { Link, OwnAddress } from "../../layer2/network-interface.ts";
 import { type ByteOrder, ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { MAC_LENGTH, type MacAddress, macAddressFromBytes } from "../../wire/mac-address.ts";
+import { AF_INET, AF_INET6 } from "../sockets/socket-address.ts";
 
 /** Bytes of the header of each message: length, type, flags, sequence, port id. */
 const HEADER_LENGTH = 16;
@@ -54,8 +55,6 @@ const IFA_ADDRESS = 1;
 const IFA_LOCAL = 2;
 const RTA_DST = 1;
 const RTA_OIF = 4;
-const AF_INET = 2;
-const AF_INET6 = 10;
 const AF_BRIDGE = 7;
 
 const IFF_UP = 0x1;

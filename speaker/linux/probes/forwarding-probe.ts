@@ -14,6 +14,7 @@ import {
 } from "../../../lib/net/ip-address.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
+import { RST, SYN } from "../../wire/tcp-frame.ts";
 import { bindToDevice, sendToIp, setOption } from "../libc-inet.ts";
 import {
   checkErrno,
@@ -58,8 +59,6 @@ const MSG_ERRQUEUE = 0x2000;
 const COPIED_DESTINATION = { IPv4: 30, IPv6: 38 } as const;
 
 const MAX_PACKET_BYTES = 60;
-const SYN = 0x02;
-const RST = 0x04;
 const WRONG_CHECKSUM = 0x5555;
 /**
  * The errors for an IPv6 packet whose new destination has no route on `lo`, or a route that refuses

@@ -1,12 +1,9 @@
 /** The metrics of connection draining. They exist only while that option is on. */
 import { Counter, Gauge, type Registry } from "@prometheus-io/client";
-import type { DrainingVip } from "../../../lib/status/speaker-status.ts";
+import type { NftRules } from "./nft-rules.ts";
 
 /** Supplies the values of the draining metrics at each scrape. */
-export interface DrainingMetricsSource {
-  draining(): readonly DrainingVip[];
-  forwardedPackets(): Promise<number>;
-}
+type DrainingMetricsSource = Pick<NftRules, "draining" | "forwardedPackets">;
 
 /** Registers `herald_draining` and `herald_draining_packets_total`. */
 export function registerDrainingMetrics(registry: Registry, figures: DrainingMetricsSource): void {
