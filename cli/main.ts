@@ -25,6 +25,10 @@ import { prompt } from "./input/prompt.ts";
 /** The files of the live page. The bundler defines this constant (scripts/build.ts). */
 declare const HERALD_PAGE: PageFiles | undefined;
 
+/**
+ * After this time, kubectl is killed. It must be enough to download a pod's log over a slow
+ * connection. A request for a pod on a down node can take all of it.
+ */
 const KUBECTL_TIMEOUT_MS = 30_000;
 
 // The spinner's own signal handlers would end the process before a command has undone its changes.

@@ -11,7 +11,15 @@ import { fieldsOf, numberOf } from "../../lib/status/parse-statuses.ts";
  * same, so more logs would mostly add time and size.
  */
 const MAX_PODS = 20;
+/**
+ * How many of the last lines of each log are read. With fewer, the start of a problem is more often
+ * missing from the bundle.
+ */
 const MAX_LINES = 5000;
+/**
+ * The most bytes of one log. All logs are in memory at once. A log that exceeds this size loses its
+ * newest lines.
+ */
 const MAX_BYTES = 2 * 1024 * 1024;
 /**
  * The number of logs that are read in parallel. Reading the log of a pod on a down node takes until

@@ -16,6 +16,10 @@ import type { Cluster } from "./open-cluster.ts";
  * server: the speakers must receive the annotation, and the new leader must write its status.
  */
 const TIMEOUT_MS = 30_000;
+/**
+ * Time between two checks for the new leader. Each one lists all ServiceL2Statuses, and a longer
+ * time makes the command wait after the VIP has moved.
+ */
 const POLL_MS = 200;
 
 /** A request to move the VIPs of some Services to the node `to`. */

@@ -25,9 +25,15 @@ import { withProgress } from "../output/print.ts";
 /** The text output shows at most this many findings. JSON and YAML have all problems. */
 const MAX_SHOWN = 20;
 
-/** The longest time that --wait waits. The flag's help text names this time too. */
+/**
+ * The longest time that --wait waits. With less, it gives up on pods that are only slow to start.
+ * With more, a script learns later of a real problem. The flag's help text names this time too.
+ */
 const TIMEOUT_MS = 300_000;
-/** Time between two reads of the cluster with --wait. */
+/**
+ * Time between two reads of the cluster with --wait. Each read takes many requests, but the command
+ * notices only at the next one that it can end.
+ */
 const POLL_MS = 2_000;
 
 /**

@@ -54,7 +54,10 @@ const HOST = "127.0.0.1";
  * forward the page to another port.
  */
 const LOCAL_HOST_HEADER = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
-/** Longest time that a request waits for a new report (milliseconds). */
+/**
+ * Longest time that a request waits for a new report (milliseconds). It must stay well below the 60
+ * seconds after which the page gives up on a request.
+ */
 const LONG_POLL_MS = 10_000;
 const PAGE = `<!doctype html>
 <html lang="en">

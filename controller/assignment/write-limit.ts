@@ -13,6 +13,10 @@ import { MAX_REWRITE_INTERVAL_MS } from "../../lib/status/contested-services.ts"
  * would have to wait. With more, a write loop would put more load on the API server.
  */
 export const MAX_WRITES = 10;
+/**
+ * The length of a period until a write has had to wait. A Service that has used up its writes can
+ * have an outdated status for this long.
+ */
 const PERIOD_MS = 10_000;
 
 /**

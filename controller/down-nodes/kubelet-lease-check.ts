@@ -32,7 +32,10 @@ const LEASE_NAMESPACE = "kube-node-lease";
  * node's clock may be wrong.
  */
 const PROVING_RENEWALS = 3;
-/** Number of Leases that are read at the same time. */
+/**
+ * Number of Leases that are read at the same time. With one, a slow request would delay the checks
+ * of all other nodes. More add load on the API server when many nodes are reported.
+ */
 const CONCURRENCY = 4;
 /** Delay before a write, in case another program keeps editing the object (milliseconds). */
 const WRITE_MS = 1_000;

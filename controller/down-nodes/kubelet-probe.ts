@@ -10,13 +10,17 @@ import type { Node } from "../../lib/kube/objects.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 
+/** Kubernetes' default, for a Node whose status names no port. */
 const DEFAULT_KUBELET_PORT = 10_250;
 /**
  * Number of nodes that are probed for comparison. They are believed to be up, so an answer from one
  * of them shows that the controller's probes get through.
  */
 export const COMPARISON_NODES = 3;
-/** Time for a kubelet to accept a connection, and to complete its handshake (milliseconds). */
+/**
+ * Time for a kubelet to accept a connection, and to complete its handshake (milliseconds). It
+ * leaves time to repeat a lost SYN, which would otherwise look like a blocked port.
+ */
 const ACCEPT_MS = 3_000;
 /**
  * Time between two connections to a silent node, so that one lost packet doesn't count as silence
@@ -28,7 +32,11 @@ const ATTEMPT_MS = 100;
  * answers. With fewer, a few lost packets look like a failure. Each further one delays the result.
  */
 const SILENT_ATTEMPTS = 3;
-/** The number of attempts after which the probe gives up if no node at all has answered. */
+/**
+ * The number of attempts after which the probe gives up if no node at all has answered. With fewer,
+ * a short loss of the controller's own network leaves the probe without a result. With more, each
+ * probe takes longer where a firewall blocks the kubelets' port.
+ */
 const FIRST_ANSWER_ATTEMPTS = 10;
 /**
  * The errors that count as an answer. They come from the probed host, or from a firewall on either

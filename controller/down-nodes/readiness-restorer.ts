@@ -37,14 +37,20 @@ import { readAnnouncers, readWorkloads } from "./workloads.ts";
  * node's return, its pods stay out of their Services until the next request.
  */
 const ASK_MS = 50;
-/** Time between two checks whether the kubelet has made the pods ready again (milliseconds). */
+/**
+ * Time between two checks whether the kubelet has made the pods ready again (milliseconds). Each
+ * check lists the node's workloads and reads its pods, so a shorter time loads the API server.
+ */
 const RECHECK_MS = 1_000;
 /**
  * How long the restorer keeps checking a node (milliseconds). By then, the kubelet or
  * kube-controller-manager is back at work, and sets the readiness of the pods.
  */
 const FOLLOW_MS = 60_000;
-/** Number of nodes that are handled at the same time. */
+/**
+ * Number of nodes that are handled at the same time. A request to a silent node lasts until its
+ * timeout, so with fewer, nodes that are still down delay one that has returned.
+ */
 const CONCURRENCY = 16;
 
 /** A node on which Herald may have marked pods as not ready. */
@@ -109,7 +115,9 @@ export class ReadinessRestorer {
   }
 
   /**
-   * Asks the node's speaker once, restores the pods that qualify, and schedules the next check.
+   * Checks one node: asks its speaker for its process ID, which shows whether the node is back
+   * without a reboot, and marks pods as ready again where that is safe (see the top of this file).
+   * The result tells the work queue whether and when to check the node again.
    *
    * @throws KubeError
    */

@@ -19,7 +19,11 @@ import {
 import { findSlowRecoveryCause, type SlowRecoveryCauseOptions } from "./slow-recovery-cause.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
-/** Time until the next check (milliseconds). */
+/**
+ * Time until the next check (milliseconds). The check mostly depends on settings of the cluster,
+ * which seldom change, so it can be rare once it has passed. `failed` decides how soon a warning
+ * appears, and how soon it ends after a fix.
+ */
 const INTERVAL_MS = { passed: 3_600_000, failed: 30_000 } as const;
 /**
  * The number of failed checks in a row that cause a warning. Three span a minute, which is longer

@@ -17,6 +17,7 @@ const CONNECT_MS = 150;
  * is busy.
  */
 const RESPONSE_MS = 2_000;
+/** A process ID is shorter. The limit keeps another program on the port from filling the memory. */
 const MAX_RESPONSE_LENGTH = 100;
 
 /** Asks the speaker at `host` for its process ID. Resolves to undefined if none answers. */

@@ -29,7 +29,10 @@ import type { Random } from "../../lib/runtime/random.ts";
 const NAME = "herald";
 const LAST_APPLIED = "metallb.io/last-applied-spec";
 const KEY = "layer2Addresses";
-/** Changes within this time are handled once. */
+/**
+ * Changes within this time are handled once. A deleted or edited object stays wrong for at least
+ * this long, and a shorter time speeds up a write loop with a program that edits it.
+ */
 const GATHER_MS = 1_000;
 
 /** The dependencies of `Layer2Addresses`, and the ranges from the Helm value. */

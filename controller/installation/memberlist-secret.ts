@@ -14,6 +14,10 @@ import type { Logger } from "../../lib/runtime/log.ts";
 /** The number of random bytes in the speakers' encryption key. */
 export const SECRET_BYTES = 16;
 
+/**
+ * The shortest time between two attempts to create or check the Secret. Speakers can't start
+ * without it, so a longer time delays them after a failed attempt.
+ */
 const RETRY_MS = 5_000;
 
 /** The name of the Secret with the speakers' key, and what is needed to create it. */

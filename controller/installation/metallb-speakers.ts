@@ -5,7 +5,10 @@ import { referenceTo } from "../../lib/kube/event-recorder.ts";
 import { pods } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 
-/** Time between two checks (milliseconds): during a migration, and if nobody finishes it. */
+/**
+ * Time between two checks (milliseconds): during a migration, and if nobody finishes it. Each check
+ * lists the pods of the namespace, which is too costly to repeat often for days.
+ */
 const CHECK_MS = { switching: 10_000, later: 5 * 60_000 } as const;
 /** A migration from MetalLB usually ends within this time (milliseconds). */
 const SWITCH_MS = 15 * 60_000;

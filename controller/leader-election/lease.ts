@@ -46,7 +46,11 @@ export interface LeaderElectorOptions {
   readonly onNewLeader?: (identity: string) => void;
 }
 
-/** Longest wait for the release of the Lease (milliseconds). */
+/**
+ * Longest wait for the release of the Lease (milliseconds). If the release doesn't get through in
+ * this time, the standby must wait for the Lease to expire. A longer wait delays each stop while
+ * the API server is down.
+ */
 const STOP_TIMEOUT_MS = 3_000;
 
 /** Competes for the Lease for this process, and keeps renewing it. Compatible with client-go. */

@@ -38,7 +38,8 @@ const LEADERLESS_MS = 8_000;
 export const BACKLOG_MS = 120_000;
 /**
  * Debounce time for a state that the speakers' next test connection to the VIP can end
- * (milliseconds).
+ * (milliseconds). With less, the few connections that fail during a rolling update would change the
+ * condition. With more, a lasting failure is reported later.
  */
 const TEST_MS = 10_000;
 

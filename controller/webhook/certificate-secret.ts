@@ -18,7 +18,10 @@ const BUNDLE = "trusted.crt";
  * this number the oldest is dropped. If that is a running replica's, the replica adds it again.
  */
 export const MAX_CERTIFICATES = 16;
-/** The maximum number of attempts to write the Secret, if other replicas keep writing it first. */
+/**
+ * The maximum number of attempts to write the Secret, if other replicas keep writing it first.
+ * Replicas that start together can need one attempt for each replica.
+ */
 const MAX_ATTEMPTS = 5;
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 

@@ -27,7 +27,11 @@ export const MAX_BODY_BYTES = 4 * 1024 * 1024;
  * key 200.
  */
 export const MAX_VALUES = 200_000;
-/** Maximum total size of the bodies that are being read or answered (bytes). */
+/**
+ * Maximum total size of the bodies that are being read or answered (bytes). It bounds the memory
+ * that clients can take. A request beyond it gets a 503, so it must leave room for several bodies
+ * of the maximum size.
+ */
 export const MAX_BODIES_BYTES = 16 * 1024 * 1024;
 /** A parsed body counts with at least this size for each of its values (bytes). */
 const VALUE_BYTES = Math.floor(MAX_BODIES_BYTES / MAX_VALUES);

@@ -16,7 +16,11 @@ import { createJsonServer, type JsonServer } from "./json-server.ts";
 import { webhookRoutes } from "./routes.ts";
 import type { FromWebhookProcess, ToWebhookProcess, WebhookSettings } from "./webhook-port.ts";
 
-/** The maximum number of concurrent list requests to the API server. */
+/**
+ * The maximum number of concurrent list requests to the API server. With fewer, the reviews of
+ * objects that are applied together wait longer for each other. With more, more lists are in memory
+ * at once.
+ */
 const MAX_REQUESTS = 8;
 
 let server: JsonServer | undefined;

@@ -74,7 +74,11 @@ const KINDS: Readonly<Record<keyof Resources, ResourceType<CustomResource>>> = {
 
 /** Maximum number of errors that one refusal lists. */
 const MAX_ERRORS_SHOWN = 10;
-/** Timeout of the lists that only a warning needs (milliseconds). Node lists are large. */
+/**
+ * Timeout of the lists that only a warning needs (milliseconds). Node lists are large, so with less
+ * time, large clusters get no warning. It must stay well below the 10 seconds after which the API
+ * server gives up on the webhook.
+ */
 const WARNING_WITHIN_MS = 2_000;
 
 /**

@@ -23,7 +23,11 @@ export const IDLE_MS = 30_000;
  * (milliseconds). Otherwise, requests would wait too long for a start. They time out after 10 s.
  */
 export const QUICK_START_MS = 1_000;
-/** Shortest time before a process that has failed is started again (milliseconds). */
+/**
+ * Shortest time before a process that has failed is started again (milliseconds). The webhooks
+ * don't answer meanwhile. With less, a process that keeps crashing takes CPU time from the
+ * controller.
+ */
 export const RESTART_MS = 3_000;
 /** The heap limits of the webhook process (MiB). Under attack, it takes at most 140 MB. */
 const HEAP_LIMITS = ["--max-old-space-size=128", "--max-semi-space-size=4"];

@@ -142,7 +142,7 @@ export class Cluster {
     return state && new Cluster(folder, state);
   }
 
-  /** Ends a lab and removes its namespaces and its directory, whatever state it is in. */
+  /** Ends a lab and removes its network namespaces and its directory, whatever state it is in. */
   static async remove(name: string): Promise<void> {
     const folder = labFolder(name);
     await Cluster.find(name)?.stop();

@@ -200,7 +200,7 @@ export async function endProcess(identity: ProcessIdentity, graceMs: number): Pr
   await isGoneWithin(identity, KILL_BUDGET_MS);
 }
 
-/** Kills all processes in a network namespace. Only use it for a lab's own namespaces. */
+/** Kills all processes in a network namespace. Only use it for a lab's own network namespaces. */
 export async function killNamespace(namespace: string): Promise<void> {
   for (let attempt = 0; attempt < MAX_KILL_ATTEMPTS; attempt += 1) {
     const { stdout } = await run("ip", ["netns", "pids", namespace]).catch(() => ({ stdout: "" }));

@@ -6,8 +6,8 @@ import type { ProcessIdentity } from "./processes.ts";
 
 /**
  * How the pods of a lab are connected. With `routed`, the pods of a node share one network
- * namespace, and nodes route to each other's pods. With `overlay`, each pod has its own namespace
- * from CNI plugins, and nodes use VXLAN.
+ * namespace, and nodes route to each other's pods. With `overlay`, each pod has its own network
+ * namespace from CNI plugins, and nodes use VXLAN.
  */
 export type PodNetwork = "routed" | "overlay";
 

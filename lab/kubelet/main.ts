@@ -1,7 +1,8 @@
 /**
- * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller
- * manager have Ready Nodes and running pods. It runs in the control host's namespace, and receives
- * fault injection commands on a unix socket. Its process, log, and socket are named "player".
+ * Simulates the scheduler and the kubelets of a lab (a test cluster in network namespaces), so that
+ * the real API server and controller manager have Ready Nodes and running pods. It runs in the
+ * network namespace of the host `control`, beside the control plane, and receives fault injection
+ * commands on a Unix socket. To find its process, log, or socket, look for the name "player".
  *
  * Usage: node main.ts LAB
  */

@@ -13,8 +13,8 @@ const HANDSHAKE_FAILED = 35;
 type Program = { readonly node: string; readonly program: keyof typeof METRICS_PORT };
 
 /**
- * The complete /metrics of a program, read in its node's namespace with the lab's own token, which
- * is a cluster admin.
+ * The complete /metrics of a program, read in its node's network namespace with the lab's own
+ * token, which is a cluster admin.
  *
  * @throws Error when there is no answer, or an error.
  */

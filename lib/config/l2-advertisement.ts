@@ -15,6 +15,7 @@ import {
 } from "./field-errors.ts";
 import { readSelector, readSelectors, selectorMatches } from "./label-selector.ts";
 
+/** Weights have the same range as in Kubernetes' preferred node affinity. */
 const MIN_WEIGHT = 1;
 const MAX_WEIGHT = 100;
 

@@ -20,10 +20,14 @@ const EARLY = { share: 1 / 4, longestMs: 45_000 } as const;
 const LATE = { share: 1 / 60, longestMs: 900_000 } as const;
 /**
  * If an object stays correct for this long, its next correction starts with the shortest pause
- * again.
+ * again. A program that undoes the correction less often than this causes no backoff. With a longer
+ * time, a user's unrelated edits would cause one.
  */
 const SETTLED_MS = 60_000;
-/** The maximum number of objects whose corrections are remembered. */
+/**
+ * The maximum number of objects whose corrections are remembered. A forgotten object starts with
+ * the shortest pause again, so the limit must exceed the number of objects in a write loop.
+ */
 const MAX_KEYS = 20_000;
 
 /** The pause before the next attempt, after a fault has lasted for `lastedMs` (milliseconds). */

@@ -117,7 +117,10 @@ export function deservesQuickRetry(error: unknown, lastedMs: number): boolean {
  * prolong the overload. An informer also lists again when it sees the API server restart.
  */
 export const RELIST_AFTER_MS = 30_000;
-/** Longest Retry-After that a client obeys (milliseconds). */
+/**
+ * Longest Retry-After that a client obeys (milliseconds). Without a limit, one response of a proxy
+ * could stop the work for hours. With a low one, retries add to an overload.
+ */
 const MAX_RETRY_AFTER_MS = 10_000;
 
 /**

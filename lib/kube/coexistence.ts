@@ -14,7 +14,8 @@ import { pollPauseMs } from "./poll-pause.ts";
 
 /**
  * Time between two checks for MetalLB's controller (milliseconds). It grows during a long wait, but
- * not while the API server is unreachable.
+ * not while the API server is unreachable. It starts short, because no controller assigns IPs from
+ * the end of MetalLB's until the next check.
  */
 const POLL_INTERVAL_MS = 1_000;
 

@@ -13,7 +13,10 @@ import { WorkQueue } from "./work-queue.ts";
 
 /** Longest summary, in characters. The API server takes 32,768, which is too long to read. */
 const MAX_SUMMARY = 4_096;
-/** Shortest delay before an edited or deleted object is restored (milliseconds). */
+/**
+ * Shortest delay before an edited or deleted object is restored (milliseconds). It slows down a
+ * write loop with another program that edits the object.
+ */
 const REWRITE_MS = 1_000;
 const KEY = "state";
 

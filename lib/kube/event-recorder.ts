@@ -32,11 +32,22 @@ export interface EventRecorderOptions {
   readonly host?: string;
 }
 
-/** The maximum number of events that wait to be written. Further ones are dropped. */
+/**
+ * The maximum number of events that wait to be written. Further ones are dropped. It bounds the
+ * memory during an outage of the API server, and must leave room for a burst with an event for each
+ * Service.
+ */
 export const MAX_QUEUED_EVENTS = 10_000;
-/** Size of the LRU cache that counts repeated events. */
+/**
+ * Size of the LRU cache that counts repeated events, as in client-go. The repeat of a forgotten
+ * event creates a new object instead of raising a count.
+ */
 const MAX_REMEMBERED_EVENTS = 4_096;
-/** A repeat within this time raises the count of the first event (milliseconds). */
+/**
+ * A repeat within this time raises the count of the first event (milliseconds). It must stay below
+ * the hour after which Kubernetes deletes an event, and above the intervals at which Herald repeats
+ * events.
+ */
 export const REPEAT_WINDOW_MS = 600_000;
 /**
  * How many events with the same object and reason can be recorded in a burst. This and the refill
@@ -46,8 +57,12 @@ export const REPEAT_WINDOW_MS = 600_000;
 export const EVENT_BURST = 25;
 /** After a burst, one event with the same object and reason is recorded in this time. */
 export const EVENT_REFILL_MS = 300_000;
-/** The maximum number of token buckets in memory. Each object and reason has its own. */
+/**
+ * The maximum number of token buckets in memory. Each object and reason has its own. A bucket that
+ * is dropped starts full again, so too low a limit lets more events through.
+ */
 const MAX_BUCKETS = 20_000;
+/** Longer messages are truncated. Kubernetes' events.k8s.io API limits a note to 1 kB. */
 const MAX_MESSAGE_LENGTH = 1_024;
 /** Shortest time between two attempts while the API server fails (milliseconds). */
 const RETRY_MS = 1_000;

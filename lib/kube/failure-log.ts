@@ -11,6 +11,10 @@ import { isConflict, isForbidden, isNotFound, KubeError } from "./client.ts";
  * 409 Conflict, and a worker that asks for a retry without an error.
  */
 const PERSISTS_MS = { error: 5_000, routine: 60_000 } as const;
+/**
+ * Time until a lasting failure with the same cause is logged again. With less, it fills the log.
+ * With more, the recent part of the log may not show it.
+ */
 const REMINDER_MS = 3_600_000;
 
 /** The logs of this process that have failing keys. */

@@ -1,5 +1,6 @@
 /** A pause is this share of the time that was already spent waiting: one second for each minute. */
 const SHARE_OF_WAIT = 1 / 60;
+/** However long the wait has been, Herald notices the change within this time. */
 const LONGEST_MS = 60_000;
 
 /**

@@ -2,8 +2,9 @@
 import { execFile, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-/** Maximum length of a child's output, and of its error messages. */
+/** How much of a child's output is kept by default. The rest is cut off without an error. */
 const MAX_OUTPUT = 1024 * 1024;
+/** How much of a child's error output is kept. It becomes the message of an error. */
 const MAX_STDERR = 500;
 
 /**

@@ -13,7 +13,7 @@ export interface Random {
 /** The runtime's own generator. Good for jitter, not for secrets. */
 export const systemRandom: Random = { next: () => Math.random() };
 
-/** Number of values to read from the kernel at a time. */
+/** Number of values to generate at a time, so that few nonces pay for a call into the generator. */
 const POOL_NUMBERS = 1024;
 
 /** A cryptographic generator with 32 bits per number, for nonces. */

@@ -20,11 +20,20 @@ export type Access =
   /** 503: the API server didn't respond. */
   | { readonly kind: "unavailable"; readonly message: string };
 
-/** An allowed token is reviewed again after this time. */
+/**
+ * An allowed token is reviewed again after this time. A revoked token keeps working for this long.
+ * With less than the scrape interval, each scrape causes a review.
+ */
 const CACHE_TTL_MS = 60_000;
-/** How long a token stays allowed during an API server outage, when metrics matter most. */
+/**
+ * How long a token stays allowed during an API server outage, when metrics matter most. A longer
+ * time also extends the access of a token that was revoked just before.
+ */
 const OUTAGE_GRACE_MS = 600_000;
-/** Size of the cache of allowed tokens. The oldest is evicted first. */
+/**
+ * Size of the cache of allowed tokens. The oldest is evicted first. It must exceed the number of
+ * scrapers, because an evicted token is refused during an API server outage.
+ */
 const MAX_CACHED_TOKENS = 256;
 /**
  * Maximum number of concurrent reviews of new tokens. A speaker's API client sends at most 6

@@ -30,7 +30,11 @@ export interface PortLimits {
   readonly timeoutMs: number;
 }
 
-/** The limits of a port that shares its thread with the program's real work. */
+/**
+ * The limits of a port that shares its thread with the program's real work. They leave room for the
+ * kubelet's probes and a few scrapers. With higher ones, a flood takes more memory and CPU time
+ * from that work.
+ */
 export const DEFAULT_LIMITS: PortLimits = { connections: 64, newPerSecond: 100, timeoutMs: 5_000 };
 /** Maximum number of requests on one connection. Unread responses take the kernel's memory. */
 export const MAX_REQUESTS = 100;

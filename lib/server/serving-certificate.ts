@@ -6,7 +6,10 @@ import { readTextFileIfPresent } from "../runtime/files.ts";
 import type { Logger } from "../runtime/log.ts";
 import { issueCertificate, type IssuedCertificate } from "./certificates.ts";
 
-/** How often to read the files, and to retry after a failure. */
+/**
+ * How often to read the files, and to retry after a failure. After the files are renewed, clients
+ * get the old certificate for up to this long.
+ */
 const POLL_INTERVAL_MS = 10_000;
 /** The validity of a self-signed certificate. It outlasts any process, so it needs no renewal. */
 const SELF_SIGNED_DAYS = 3650;

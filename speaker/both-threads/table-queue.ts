@@ -1,7 +1,7 @@
 /**
  * Sends the address table (the VIPs and their candidates) from the main thread to the packet
- * thread, in slices that are small enough to read between two packets. If the packet thread is
- * behind, changes are merged, so the queue has at most one row per address.
+ * thread, in batches (_slices_) that are small enough to read between two packets. If the packet
+ * thread is behind, changes are merged, so the queue has at most one row per address.
  */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
@@ -10,24 +10,24 @@ import type { ToPacketThread } from "./thread-protocol.ts";
 type TableChange = Extract<ToPacketThread, { readonly kind: "table" }>;
 
 /**
- * One message with a part of a table change. After a slice with `isLast`, the packet thread has all
- * changes so far.
+ * One message with a batch of changes of the address table. After one with `isLast`, the packet
+ * thread has all changes so far.
  */
 export interface TableSlice extends Omit<TableChange, "kind"> {
   readonly kind: "slice";
   readonly isLast: boolean;
 }
 
-/** A message on the port to the packet thread, where changes of the table travel as slices. */
+/** A message to the packet thread. Changes of the address table travel in batches. */
 export type PacketThreadMessage = TableSlice | Exclude<ToPacketThread, { readonly kind: "table" }>;
 
 /**
- * The most rows in a slice. The packet thread reads that many in well under a millisecond, so that
- * a large table doesn't delay ARP replies.
+ * The most rows in one batch. The packet thread reads that many in well under a millisecond, so
+ * that a large address table doesn't delay ARP replies.
  */
 export const MAX_ROWS_PER_SLICE = 128;
 /**
- * The most slices that may be sent but not yet read. Further changes wait in the queue, where they
+ * The most batches that may be sent but not yet read. Further changes wait in the queue, where they
  * can be merged, instead of piling up in the port.
  */
 export const MAX_SLICES_IN_FLIGHT = 8;
@@ -38,7 +38,7 @@ export class TableQueue {
   readonly #waiting = new Map<string, AddressRow | undefined>();
   /**
    * True if a change isn't completely sent. `#waiting` can't show this, because the first table can
-   * be empty, and the thread must still learn that the table is complete.
+   * be empty, and the thread must still learn that the address table is complete.
    */
   #hasUnsent = false;
   #inFlight = 0;
@@ -50,7 +50,7 @@ export class TableQueue {
     for (const row of upsert) this.#put(row.address, row);
   }
 
-  /** The next slice to send, if there is one and the thread isn't too far behind. */
+  /** The next batch to send, if there is one and the thread isn't too far behind. */
   nextSlice(): TableSlice | undefined {
     if (this.#inFlight >= MAX_SLICES_IN_FLIGHT || !this.#hasUnsent) return undefined;
     const upsert: AddressRow[] = [];
@@ -66,7 +66,7 @@ export class TableQueue {
     return { kind: "slice", upsert, remove, isLast: !this.#hasUnsent };
   }
 
-  /** Records that the packet thread has read a slice, so that another one may be sent. */
+  /** Records that the packet thread has read a batch, so that another one may be sent. */
   acknowledge(): void {
     this.#inFlight -= 1;
   }

@@ -1,7 +1,7 @@
 /**
  * The messages between the main thread and the packet thread. The packet thread doesn't know
- * Kubernetes. It receives a table (each VIP with its candidates and interfaces), and reports
- * results, such as that this node became the leader of a VIP.
+ * Kubernetes. It receives the address table (each VIP with its candidates and interfaces), and
+ * reports results, such as that this node became the leader of a VIP.
  */
 import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { BfdCounters, BfdPeer, BfdReport } from "../bfd/bfd-peer.ts";

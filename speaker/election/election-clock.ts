@@ -36,7 +36,11 @@ const IDLE_CREDIT = 0.25;
  * for a failover of many VIPs, which must not be delayed.
  */
 const BURST_MS = 500;
-/** Beyond `BURST_MS`, each such amount of excess work adds 1 to the factor of the slowdown. */
+/**
+ * Beyond `BURST_MS`, each such amount of excess work adds 1 to the factor of the slowdown. With a
+ * smaller step, a slight overload slows the election down to the limit. With a larger one, the
+ * slowdown brings relief later.
+ */
 const STEP_MS = 25;
 const MAX_EXCESS_MS = BURST_MS + (MAX_SLOWDOWN - 1) * STEP_MS;
 

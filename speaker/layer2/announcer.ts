@@ -1,6 +1,7 @@
 /**
  * The schedule of gratuitous ARP and unsolicited neighbor advertisements, which update the caches
- * of clients when a VIP moves. There is one machine per family, and only the frames differ:
+ * of clients when a VIP moves. There is one state machine per IP family, and only the frames
+ * differ:
  *
  * - IPv4: gratuitous ARP (RFC 5227 §3, "ARP announcement"), with the VIP as both sender and target.
  *   Requests and replies alternate, because some devices accept only one of them.
@@ -40,7 +41,7 @@ export type AnnouncerInput =
   /**
    * `announce` starts the address's schedule on the listed interfaces that are up, and ends it on
    * all others. `refresh` sends one announcement on the listed interfaces, and a running schedule
-   * continues. `address` is canonical text, of the machine's family.
+   * continues. `address` is canonical text, of the announcer's IP family.
    */
   | {
       readonly kind: "announce" | "refresh";

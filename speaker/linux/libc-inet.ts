@@ -25,6 +25,7 @@ import {
 } from "./sockets/socket-address.ts";
 import { SysError } from "./sys-error.ts";
 
+/** This and the following numbers are Linux's. See socket(2), ip(7), ipv6(7), and tcp(7). */
 const SOCK_STREAM = 1;
 const SOCK_DGRAM = 2;
 const SOCKET_TYPES = { tcp: SOCK_STREAM, udp: SOCK_DGRAM, icmp: SOCK_RAW } as const;

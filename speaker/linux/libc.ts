@@ -16,6 +16,7 @@ import { SysError } from "./sys-error.ts";
 export const hostByteOrder: ByteOrder =
   new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? "little" : "big";
 
+/** This and the following numbers are Linux's. See socket(2), netlink(7), and packet(7). */
 const AF_NETLINK = 16;
 const AF_PACKET = 17;
 /** The socket type of packet sockets, netlink sockets, and raw IP sockets. socket(2). */
@@ -41,7 +42,10 @@ const POLLFD_LENGTH = 8;
 const POLLIN = 0x001;
 const POLLOUT = 0x004;
 
-/** Maximum number of descriptors for one `poll`. */
+/**
+ * Maximum number of descriptors for one `poll`. It must exceed the number of the packet thread's
+ * sockets, which includes two for each of up to 1,000 interfaces.
+ */
 const MAX_POLL_DESCRIPTORS = 4096;
 
 /** One instruction of classic BPF: `struct sock_filter`. */

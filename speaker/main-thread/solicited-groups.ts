@@ -1,8 +1,8 @@
 /**
- * Joins the solicited-node multicast groups of all IPv6 addresses in the table, so that interfaces
- * and switches let neighbor solicitations through (RFC 4291 §2.7.1, RFC 4861 §7.2.1). Every node
- * does this, because any of them can suddenly have to answer: for itself, or for a node without a
- * speaker.
+ * Joins the solicited-node multicast groups of all IPv6 addresses in the address table, so that
+ * interfaces and switches let neighbor solicitations through (RFC 4291 §2.7.1, RFC 4861 §7.2.1).
+ * Every node does this, because any of them can suddenly have to answer: for itself, or for a node
+ * without a speaker.
  *
  * The class follows the messages between the threads, but runs on the main thread. Joining waits
  * for a kernel lock that can be busy while interfaces change, and the packet thread must not wait.
@@ -37,7 +37,10 @@ export const GROUPS_PER_BATCH = 64;
  * addresses are still announced, and answered if the network delivers the solicitations.
  */
 export const MAX_MEMBERSHIPS = 32_768;
-/** The time until the speaker tries again to join the groups that it couldn't join. */
+/**
+ * The time until the speaker tries again to join the groups that it couldn't join. An IPv6 VIP can
+ * be unreachable meanwhile. With less, a lasting failure keeps the main thread busy with joins.
+ */
 export const RETRY_AFTER_MS = 5_000;
 
 interface Membership extends GroupMembership {

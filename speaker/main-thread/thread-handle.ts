@@ -1,5 +1,5 @@
 /**
- * The main thread's side of the packet thread. Starts it, sends it the table, receives its
+ * The main thread's side of the packet thread. Starts it, sends it the address table, receives its
  * messages, and checks that it is alive.
  */
 
@@ -33,8 +33,8 @@ export interface PacketThreadOptions {
 /** The main thread's handle on the running packet thread. */
 export interface PacketThreadHandle {
   /**
-   * Sends a message, in order. If the thread is behind, changes of the table are merged, so at most
-   * one row per address waits.
+   * Sends a message, in order. If the thread is behind, changes of the address table are merged, so
+   * at most one row per address waits.
    */
   send(message: ToPacketThread): void;
   /**

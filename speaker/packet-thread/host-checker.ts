@@ -42,7 +42,10 @@ export interface HostCheckerSystem {
 
 type CheckRequest = Omit<Extract<ElectionOutput, { kind: "checkHost" }>, "kind">;
 
-/** How long an answer counts after its check, and how long an unused socket stays open. */
+/**
+ * How long an answer counts after its check, and how long an unused socket stays open. With less,
+ * the answer of a slow host is missed. With more, the sockets are polled for longer without need.
+ */
 export const ANSWER_WITHIN_MS = 5_000;
 /**
  * The most checks sent per millisecond. The answers to a larger burst could overflow the socket's

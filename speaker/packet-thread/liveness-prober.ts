@@ -40,9 +40,16 @@ export interface LivenessProberOptions {
  * 6298 §2), which is too late, so the next probe makes a new attempt instead.
  */
 const CONNECT_WITHIN_MS = 300;
-/** The maximum number of concurrent TCP probes. Beyond it, a node gets only the ICMP probe. */
+/**
+ * The maximum number of concurrent TCP probes. Beyond it, a node gets only the ICMP probe. With
+ * fewer, a failure of many nodes leaves more of them to ICMP, which a firewall may block. Each
+ * further one is a socket for the packet thread to poll.
+ */
 export const MAX_CONNECTIONS = 64;
-/** The most ICMP echo replies read in one iteration of the packet thread's loop. */
+/**
+ * The most ICMP echo replies read in one iteration of the packet thread's loop. With more, a flood
+ * delays ARP replies. With fewer, replies of live nodes wait, and their probes can time out.
+ */
 const MAX_REPLIES_PER_ITERATION = 256;
 
 type Answer = Extract<ElectionInput, { kind: "kernelAlive" }>;

@@ -33,7 +33,10 @@ export const MAX_WAIT_MS = 500;
  * rest waits for the next iteration. A longer time delays ARP replies while a large table arrives.
  */
 const TABLE_BUDGET_MS = 1;
-/** How long after the last change of the table the thread frees the memory that the change used. */
+/**
+ * How long after the last change of the address table the thread frees the memory that the change
+ * used. Freeing it blocks the thread, so it waits until a burst of changes is over.
+ */
 export const TRIM_AFTER_MS = 10_000;
 /**
  * The longest time for handing the VIPs over and leaving the membership at shutdown. After it, the
@@ -46,8 +49,9 @@ export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
  */
 const MAX_CHAIN_LENGTH = 100;
 /**
- * The election's clock runs slower while the speaker is overloaded. When it has fallen this far
- * behind the real time, the speaker logs a warning.
+ * While the speaker has too little CPU time, it stretches all timers of the leader election, so
+ * that its retries don't add to the load. When the delays from this add up to this time, it logs a
+ * warning. With a lower value, a short burst of work would cause the warning.
  */
 const REPORT_OVERLOAD_MS = 10_000;
 
@@ -80,7 +84,7 @@ export class PacketLoop {
    * didn't wake this thread: the main thread didn't know the eventfd yet.
    */
   #mayHaveMessages = true;
-  /** When to free memory. Undefined if the table hasn't changed since memory was last freed. */
+  /** When to free memory. Undefined if the address table hasn't changed since the last time. */
   #trimAt: Instant | undefined;
   /** When the wait of this iteration began, and when it ends at the latest. */
   #waitsSince: Instant = 0;

@@ -6,7 +6,10 @@
 import { loadAll } from "js-yaml";
 import { messageOf } from "../../lib/error-message.ts";
 
-/** The maximum number of regular expressions in the file. */
+/**
+ * The maximum number of regular expressions in the file. This limit and the next are far above real
+ * use, and keep a wrong file from slowing down the matching of interface names.
+ */
 export const MAX_EXCLUDE_ENTRIES = 1_000;
 /** The maximum length of one regular expression, in characters. */
 export const MAX_EXCLUDE_LENGTH = 1_000;

@@ -12,6 +12,10 @@ import { type MembershipSystem, SECRET_KEY_FILE } from "./membership-settings.ts
 
 /** Longest wait for the Secret (milliseconds). The chart's startup probe waits as long. */
 export const SECRET_WAIT_MS = 60_000;
+/**
+ * Time between two requests for the Secret. It's short, because the speaker can't start without the
+ * key, and the requests end after `SECRET_WAIT_MS`.
+ */
 const POLL_MS = 200;
 
 type ReadFile = MembershipSystem["readFile"];

@@ -12,7 +12,10 @@ interface Entry<Key> {
   readonly order: number;
 }
 
-/** The queue is rebuilt when its entries exceed twice the live ones by more than this number. */
+/**
+ * The queue is rebuilt when its entries exceed twice the live ones by more than this number.
+ * Without this margin, a queue with few deadlines would be rebuilt every few changes.
+ */
 const STALE_SLACK = 64;
 
 /** A set of timers, each with a name and a due time, which can quickly find the earliest one. */

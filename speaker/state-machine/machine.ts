@@ -1,6 +1,6 @@
 /**
- * The interface of every protocol. A machine gets inputs, such as packets and the time, and returns
- * outputs, such as packets to send. It does no I/O, so a test of ninety seconds runs in
+ * The interface of every protocol. A state machine gets inputs, such as packets and the time, and
+ * returns outputs, such as packets to send. It does no I/O, so a test of ninety seconds runs in
  * microseconds.
  */
 

@@ -16,7 +16,11 @@ export interface OwnClaim {
 const CONTENT_AT = 10;
 const UPDATE = Buffer.from('"update"');
 
-/** Decodes claims with the speakers' own decoder. Most datagrams are probes, which it skips. */
+/**
+ * Reads the simulated datagrams between speakers, to find out which VIPs each sender claims to
+ * lead. It uses the speakers' own decoder. Most datagrams are probes of the failure detector and
+ * have no claims, so it skips decoding them where it can tell.
+ */
 export class ClaimDecoder {
   readonly #envelopes: Envelopes;
   readonly #isEncrypted: boolean;

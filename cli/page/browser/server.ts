@@ -12,7 +12,12 @@ import type { ServiceDetails } from "../model/service-details.ts";
  * its response to a long poll.
  */
 const TIMEOUT_MS = 60_000;
+/**
+ * The pause after a failed request, and the longest pause between two reports. The page can lag
+ * behind by this time. With less, a large cluster keeps the server busy making reports.
+ */
 const RETRY_MS = 1_000;
+/** Time between two requests for the playground's state. With more, the chart moves in jumps. */
 const PLAYGROUND_POLL_MS = 200;
 const NO_SERVER =
   "The program that serves this page has stopped. Start it again, and open its new address.";

@@ -17,8 +17,12 @@ export interface Incident {
   readonly moves: readonly Pick<TimelineEntry, "service" | "to">[];
 }
 
-/** The longest pause between two moves of the same incident. */
+/**
+ * The longest pause between two moves of the same incident. With less, one failover of many VIPs
+ * shows as several incidents. With more, two failures of a node show as one.
+ */
 const SAME_INCIDENT_MS = 3_000;
+/** The page lists only this many of the latest incidents. */
 const MAX_INCIDENTS = 50;
 const FAILOVER = "LeaderDead";
 

@@ -1,10 +1,14 @@
 /** Arranges the requests of the playground's client for a chart. */
 import type { RequestBucket } from "./playground.ts";
 
+/** The time that one bucket covers. It must be the same as in lab/playground/client.ts. */
 const BUCKET_MS = 100;
 /** The time that one bar of the chart stands for (milliseconds). */
 export const BAR_MS = 500;
-/** Failures with a longer pause between them are separate outages (milliseconds). */
+/**
+ * Failures with a longer pause between them are separate outages (milliseconds). With a lower
+ * value, an outage in which some requests succeed falls into many short ones.
+ */
 const SAME_OUTAGE_MS = 1_000;
 
 /**

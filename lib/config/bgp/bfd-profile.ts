@@ -20,7 +20,11 @@ export interface BfdProfile {
   readonly minimumTtl: number;
 }
 
-/** The allowed values of a numeric field, and the default that applies if the field is absent. */
+/**
+ * The allowed values of a numeric field, and the default that applies if the field is absent. The
+ * limits below are those of MetalLB's CRD, and the defaults of the intervals and the multiplier are
+ * FRR's.
+ */
 interface Bounds {
   readonly min: number;
   readonly max: number;

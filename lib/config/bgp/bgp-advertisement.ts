@@ -72,7 +72,10 @@ const LENGTH_FIELD: Readonly<Record<IpFamily, string>> = {
 };
 const MIN_LENGTH: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 0 };
 const MAX_LOCAL_PREF = 0xffff_ffff;
-/** The highest `asPathPrepend` that a BGPAdvertisement may have. */
+/**
+ * The highest `asPathPrepend` that a BGPAdvertisement may have. The CRD has the same limit. Backup
+ * routes prepend at least this often, so a higher value makes their paths longer too.
+ */
 export const MAX_AS_PATH_PREPEND = 10;
 /**
  * Maximum number of communities per route, as in MetalLB. More don't fit into the attribute's usual

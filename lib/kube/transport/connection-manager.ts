@@ -19,11 +19,15 @@ import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
  * a busy server gets needless TLS handshakes. With more, a dead one is replaced later.
  */
 const LATE_MS = 500;
-/** Replaces `LATE_MS` in `checkNow`, when the server's node may have died (milliseconds). */
+/**
+ * Replaces `LATE_MS` in `checkNow`, when the server's node may have died (milliseconds). It's
+ * short, because a failover may be waiting for the connection, and a false alarm costs only a dial.
+ */
 const URGENT_LATE_MS = 50;
 /**
  * If the last ping was slow, the next one is late only after twice that time, up to this limit
- * (milliseconds).
+ * (milliseconds). Without the limit, a server that dies after a slow answer would be replaced much
+ * later.
  */
 const MAX_LATE_MS = 1_500;
 /**

@@ -64,7 +64,11 @@ const WATCH_SECONDS = 300;
 const WATCH_GRACE_SECONDS = 30;
 /** The headers of a request whose body is JSON. */
 const JSON_HEADERS = { "content-type": "application/json" };
-/** Maximum number of objects in one page of a list. */
+/**
+ * Maximum number of objects in one page of a list, as in client-go. Smaller pages take more
+ * requests. Larger ones take more memory, and block the event loop for longer while they are
+ * parsed.
+ */
 const PAGE_SIZE = 500;
 /**
  * Timeout for the pages of a list after one has failed, as a multiple of the normal timeout. If all

@@ -13,7 +13,10 @@ import {
 } from "./connection.ts";
 import { addressOf, type DialTarget } from "./target.ts";
 
-/** After this idle time the kernel checks whether the other end is alive (milliseconds). */
+/**
+ * After this idle time the kernel checks whether the other end is alive (milliseconds). With a
+ * longer time, a quiet watch on a dead API server goes unnoticed for longer.
+ */
 const TCP_KEEP_ALIVE_MS = 15_000;
 
 /** A pool of HTTP/1.1 connections that acts as one `Connection`. */

@@ -18,7 +18,10 @@ import {
  */
 const STREAM_WINDOW = 512 * 1024;
 const CONNECTION_WINDOW = 8 * STREAM_WINDOW;
-/** Node.js refuses streams while its buffers exceed this size (megabytes). */
+/**
+ * Node.js refuses streams while its buffers exceed this size (megabytes). It must be well above the
+ * connection's window, so that large lists don't make other requests fail.
+ */
 const MAX_SESSION_MB = 64;
 
 /** A `Connection` that sends all requests and pings over one HTTP/2 session. */

@@ -9,9 +9,15 @@ import type { Connection } from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
 import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 
-/** Longest time between two checks (milliseconds). That's 1,920 requests a day. */
+/**
+ * Longest time between two checks (milliseconds). That's 1,920 requests a day. With a longer time,
+ * a process that only watches stays for longer with an API server that isn't ready.
+ */
 const POLL_MS = 45_000;
-/** Shortest time between two checks, however many requests fail (milliseconds). */
+/**
+ * Shortest time between two checks, however many requests fail (milliseconds). Checks dial new
+ * connections, so more of them would burden an API server that is already failing.
+ */
 const SHORTEST_MS = 3_000;
 /**
  * While no server is ready, the pause between two checks is this share of the time for which that

@@ -2,7 +2,8 @@ import type { Clock, Timer } from "../../runtime/clock.ts";
 
 /**
  * The number of steps of a timer. The event loop runs at least this many iterations before the
- * timer fires.
+ * timer fires. With fewer, a stall uses up more of the timeout. Each further one wakes the process
+ * once more.
  */
 const STEPS = 10;
 

@@ -7,7 +7,10 @@ import { isDeepStrictEqual } from "node:util";
 import { dropOldest } from "../../../lib/drop-oldest.ts";
 import { type Claim, type ClaimsUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
-/** The most MAC addresses of other nodes that are remembered. The oldest is forgotten first. */
+/**
+ * The most MAC addresses of other nodes that are remembered: ten for each of the 5,000 nodes that
+ * Kubernetes supports. The oldest is forgotten first, and then no longer identifies its node.
+ */
 const MAX_KNOWN_MACS = 50_000;
 
 /** The callbacks by which `PeerClaims` reports what has changed. */

@@ -31,7 +31,11 @@ import { LEARN_CLAIMS_MS, type Profile, RESTART_TIMEOUT_MS } from "../timing.ts"
 import { isRunning, type Member, type Membership } from "./membership.ts";
 import { MAX_ALL_PAIRS } from "./observers.ts";
 
-/** The most dead members that are probed in one interval. The next intervals probe the others. */
+/**
+ * The most dead members that are probed in one interval. The next intervals probe the others. With
+ * fewer, a large partition takes longer to heal. More cost CPU time for as long as many nodes are
+ * off.
+ */
 const MAX_DEAD_PROBES = 32;
 /**
  * With this number of unanswered probes, no further one is started for a rumor or for a dead

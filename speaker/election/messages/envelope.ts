@@ -31,7 +31,11 @@ export const MAX_PART_BYTES = 1150;
  */
 const MAX_PARTS = 256;
 const MAX_MESSAGE_BYTES = 1 << 21;
-/** The most senders with an incomplete message. Beyond that, the oldest message is dropped. */
+/**
+ * The most senders with an incomplete message. Beyond that, the oldest message is dropped. With
+ * fewer, long messages that many speakers send at once displace each other. Each further one can
+ * take the memory of `MAX_PARTS` datagrams.
+ */
 export const MAX_INCOMPLETE = 32;
 
 /** Why a datagram couldn't be turned into a message. */

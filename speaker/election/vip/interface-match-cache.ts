@@ -12,7 +12,11 @@ import {
   selectInterfaces,
 } from "./interfaces.ts";
 
-/** The most different sets of networks that are remembered. Beyond that, the cache starts over. */
+/**
+ * The most different sets of networks that are remembered. Beyond that, the cache starts over.
+ * Nodes in the same networks share an entry. If a cluster has more sets than this, matches are
+ * computed again and again.
+ */
 const MAX_COMBINATIONS = 1000;
 
 type MatchesByRow = WeakMap<AddressRow, InterfaceMatch>;

@@ -23,7 +23,11 @@ export interface RankOrder {
   readonly ranks: ReadonlyMap<string, number>;
 }
 
-/** The most lists of candidates that are remembered, so that VIPs can share them. */
+/**
+ * The most lists of candidates that are remembered, so that VIPs can share them. Beyond it, the
+ * cache starts over, so that outdated lists don't pile up. With too few, more VIPs get a copy of
+ * their own, which costs memory.
+ */
 const MAX_LISTS = 64;
 
 const NOBODY: CandidateList = { list: [], byNode: new Map() };

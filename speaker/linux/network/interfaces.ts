@@ -56,16 +56,25 @@ export interface InterfaceMonitor {
 
 /** Maximum size of the kernel's response to one `recv`: 32 KiB since Linux 4. */
 const RECEIVE_BUFFER_BYTES = 64 * 1024;
-/** Size of the kernel's queue of events. */
+/**
+ * Size of the kernel's queue of events. If a burst of changes overflows it, all interfaces and
+ * addresses must be read again.
+ */
 const SOCKET_BUFFER_BYTES = 1024 * 1024;
-/** The maximum number of netlink datagrams that one `update` reads. */
+/**
+ * The maximum number of netlink datagrams that one `update` reads. With more, a burst of interface
+ * changes delays ARP replies. With fewer, the kernel's queue overflows sooner.
+ */
 const MAX_DATAGRAMS_PER_UPDATE = 64;
 /**
  * The longest wait for the next part of a dump, which is netlink's full list of interfaces or
  * addresses. The kernel normally sends each part at once.
  */
 const DUMP_TIMEOUT_MS = 5_000;
-/** How often one `refresh` requests the full lists, if changes keep interrupting them. */
+/**
+ * How often one `refresh` requests the full lists, if changes keep interrupting them. Without a
+ * limit, a node whose interfaces never stop changing would block the thread.
+ */
 const MAX_DUMPS = 3;
 
 /**

@@ -5,7 +5,12 @@ import type { NftRules } from "./nft-rules.ts";
 /** Supplies the values of the draining metrics at each scrape. */
 type DrainingMetricsSource = Pick<NftRules, "draining" | "forwardedPackets">;
 
-/** Registers `herald_draining` and `herald_draining_packets_total`. */
+/**
+ * Registers the two metrics of connection draining, in which a VIP's new leader forwards the
+ * packets of older connections to the former leader. `herald_draining` lists the VIPs for which
+ * this node does that, and `herald_draining_packets_total` counts the forwarded packets. Each
+ * scrape reads the values from `figures`.
+ */
 export function registerDrainingMetrics(registry: Registry, figures: DrainingMetricsSource): void {
   registry.registerMetric(
     new Gauge({

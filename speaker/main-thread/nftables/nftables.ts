@@ -9,7 +9,10 @@ import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import { runProgram } from "../../../lib/runtime/child-process.ts";
 import { COUNTER, type DrainingMaps, SYNTAX, TABLE } from "./rule-scripts.ts";
 
-/** After this time, `nft` is killed (milliseconds). */
+/**
+ * After this time, `nft` is killed (milliseconds). With less, a large write never completes on a
+ * busy node. With more, an `nft` that hangs delays the next change of the rules for longer.
+ */
 const NFT_TIMEOUT_MS = 10_000;
 /** The most output that is read from `nft`, in bytes. It's enough for a map of 50,000 VIPs. */
 const MAX_LISTING = 8 * 1024 * 1024;

@@ -19,14 +19,21 @@ import type { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
 import { READINESS_DELAY_MS } from "../../election/timing.ts";
 import { type Instant, isDue, LONG_AGO } from "../../state-machine/machine.ts";
 
-/** A speaker that starts within this time after the kernel is part of the node's boot. */
+/**
+ * A speaker that starts within this time after the kernel is part of the node's boot. With less, a
+ * node that boots slowly attracts traffic before kube-proxy is ready. With more, a mere restart of
+ * the speaker more often counts as a boot.
+ */
 const BOOT_MS = 300_000;
 /**
  * The longest wait for kube-proxy after a boot. A node with another data plane sends backup routes
  * for all of this time. With less time, a node with a slow kube-proxy gets traffic too early.
  */
 const KUBE_PROXY_WITHIN_MS = 30_000;
-/** Time between two checks, while this node boots, is NotReady, or sends backup routes. */
+/**
+ * Time between two checks, while this node boots, is NotReady, or sends backup routes. The routes
+ * follow a change of kube-proxy's health up to this much later.
+ */
 const CHECK_MS = 500;
 
 const MESSAGES = {

@@ -29,12 +29,19 @@ export type PeerPassword =
 
 /** The type that MetalLB requires of a Secret with a password. */
 const PASSWORD_SECRET_TYPE = "kubernetes.io/basic-auth";
-/** A Secret that can't be read within this time is an error of the configuration (milliseconds). */
+/**
+ * A Secret that can't be read within this time is an error of the configuration (milliseconds).
+ * With less, a slow API server causes false errors. With more, a missing permission is reported
+ * later.
+ */
 const LOAD_WITHIN_MS = 5_000;
 
 interface WatchedSecret {
   readonly informer: Informer<Secret>;
-  /** When the Secret should have been read (the clock's `now`). */
+  /**
+   * The deadline for the first read of the Secret, in milliseconds of `clock.now()`. Until then, an
+   * unread Secret counts as loading. After that, it's reported as an error.
+   */
   readonly dueAt: number;
   readonly timer: Timer;
 }

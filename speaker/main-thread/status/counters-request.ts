@@ -3,7 +3,11 @@ import { type Clock, sleep } from "../../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import type { PacketCounters } from "./metrics.ts";
 
-/** How long a scrape waits for the packet thread, before it uses the last known counters. */
+/**
+ * How long a scrape waits for the packet thread, before it uses the last known counters. It must
+ * stay well below Prometheus' scrape timeout, or a stuck thread would cost all metrics of the
+ * speaker.
+ */
 const TIMEOUT_MS = 1_000;
 
 /**

@@ -20,7 +20,11 @@ import type { SharedMetrics } from "../../../lib/server/metrics.ts";
  * such as one `kubectl apply`, and only the state after the burst should be validated.
  */
 const DEBOUNCE_MS = 20;
-/** How often to check whether Services without a pool have moved (milliseconds). */
+/**
+ * How often to check whether Services whose IPs are in no pool have got new ones (milliseconds).
+ * Each check validates the whole configuration, so a shorter time costs CPU time. With a longer
+ * one, the problem is still reported after it has ended.
+ */
 const RECHECK_MS = 500;
 
 /** Maximum number of Services in a message. */

@@ -8,7 +8,7 @@
  * ```
  *
  * The node and its access switch are inside the guest, so that ip(8) can add cards and pull
- * cables. The node's namespace in the lab only passes frames on.
+ * cables. The node's network namespace in the lab only passes frames on.
  */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -247,7 +247,7 @@ export class Guest {
     return this.#processes.start({ name: `${name}-${GUEST}`, namespace, argv });
   }
 
-  /** Turns the node's namespace into two bridges, each with a tap device for the guest. */
+  /** Turns the node's network namespace into two bridges, each with a tap device for the guest. */
   async #bridgeToTaps(): Promise<void> {
     const bridge = (card: string, name: string): string[] => [
       `address flush dev ${card}`,

@@ -401,7 +401,7 @@ function logOf(lab: Lab, node: string): string {
   return readFileSync(join(lab.logFolder, `speaker-${node}.log`), "utf8");
 }
 
-/** Runs `ip` in a host's namespace. */
+/** Runs `ip` in a host's network namespace. */
 async function ip(lab: Lab, host: string, words: string): Promise<void> {
   await run("ip", ["-n", lab.namespace(host), ...words.split(" ")]);
 }

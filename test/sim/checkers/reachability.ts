@@ -55,7 +55,8 @@ export class ReachabilityChecker implements Checker {
 export function whyUnreachable(cluster: ClusterState, row: AddressRow): string | undefined {
   const { network } = cluster;
   const answers = answersFor(cluster, row.address);
-  // A speaker that stalls answers when it continues.
+  // If the leader's speaker is paused, the ARP request waits in its socket and is answered after
+  // the pause. So the missing reply doesn't count as a failure.
   const isStalled = [...cluster.leaders(row.address)].some((id) => cluster.nodes[id]?.isStalled);
   if (answers.length === 0 && !isStalled) return "nobody answers ARP";
   const cached = network.cachedMac(cluster.gateway, row.address);

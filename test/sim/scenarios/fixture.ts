@@ -233,7 +233,8 @@ export class Fixture {
       if (other !== undefined) this.#lastLeader.set(event.address, other);
     }
     if (event.kind !== "leads" || !event.taken) return;
-    // No client sees an isolated node take a VIP, so that's no move.
+    // A node that receives no frames may take a VIP that another node still leads. It hears no ARP
+    // requests, so clients stay with the other leader, and this isn't recorded as a move.
     const isLed = this.cluster.leaders(event.address).size > 1;
     if (isLed && this.cluster.receivesNothing(event.node)) return;
     const from = this.#lastLeader.get(event.address);

@@ -1,7 +1,9 @@
 /** A Node's name as the value of a label. */
 import { createHash } from "node:crypto";
 
+/** Kubernetes' limit for the value of a label. */
 const MAX_LABEL_LENGTH = 63;
+/** Hex digits of the digest. With fewer, two long names are more likely to get the same value. */
 const DIGEST_LENGTH = 8;
 
 /**
