@@ -194,9 +194,9 @@ export class ReadinessRestorer {
     });
     this.#logRestored(node.name, count.restored, processId);
     if (!isSilent && processId === undefined && count.left > 0) this.#logLeftNotReady(node);
-    const hasFollowed = await slices.follow(ready, true);
+    const hasUpdatedSlices = await slices.updateEndpoints(ready, { ready: true });
     if (errors.length > 0) throw errors[0];
-    if (!hasFollowed) return "retry";
+    if (!hasUpdatedSlices) return "retry";
     // A pass visits a limited number of pods, so the last pass is one that finds no pod that Herald
     // has marked as not ready.
     return count.left + count.restored === 0 ? "done" : { kind: "retryAfter", ms: RECHECK_MS };

@@ -50,7 +50,7 @@ export class SliceFollower {
    *
    * @throws KubeError
    */
-  async follow(pods: readonly Pod[], ready: boolean): Promise<boolean> {
+  async updateEndpoints(pods: readonly Pod[], { ready }: { ready: boolean }): Promise<boolean> {
     if (pods.length === 0) return true;
     const { client, clock } = this.#options;
     await sleep(clock, HEAD_START_MS);
