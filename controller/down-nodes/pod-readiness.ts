@@ -11,6 +11,7 @@ import {
   isNotFound,
   type KubeClient,
   type ObjectName,
+  undefinedIfNotFound,
 } from "../../lib/kube/client.ts";
 import { namespacedNameOf, type Pod, pods } from "../../lib/kube/objects.ts";
 import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
@@ -61,15 +62,12 @@ export async function readPod(
   client: KubeClient,
   endpoint: Omit<PodOnNode, "isReady">,
 ): Promise<Pod | undefined> {
-  try {
-    const pod = await client.get(pods, namespacedNameOf(endpoint), { subresource: "status" });
-    const { uid, deletionTimestamp } = pod.metadata;
-    const isSame = uid === endpoint.uid && pod.spec?.nodeName === endpoint.node;
-    return isSame && deletionTimestamp === undefined ? pod : undefined;
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  const name = namespacedNameOf(endpoint);
+  const pod = await client.get(pods, name, { subresource: "status" }).catch(undefinedIfNotFound);
+  if (pod === undefined) return undefined;
+  const { uid, deletionTimestamp } = pod.metadata;
+  const isSame = uid === endpoint.uid && pod.spec?.nodeName === endpoint.node;
+  return isSame && deletionTimestamp === undefined ? pod : undefined;
 }
 
 /** Whether the pod's condition Ready is True. */

@@ -3,7 +3,7 @@
  * A list is also up to date if the node that is down ran an API server, and a watch may not be.
  */
 
-import { isNotFound, type KubeClient, type ListOptions } from "../../lib/kube/client.ts";
+import { type KubeClient, type ListOptions, undefinedIfNotFound } from "../../lib/kube/client.ts";
 import {
   type CustomResource,
   type EndpointSlice,
@@ -87,12 +87,8 @@ export async function listOptional(
   type: ResourceType<CustomResource>,
   options: ListOptions,
 ): Promise<CustomResource[]> {
-  try {
-    return (await client.list(type, options)).items;
-  } catch (error) {
-    if (isNotFound(error)) return [];
-    throw error;
-  }
+  const list = await client.list(type, options).catch(undefinedIfNotFound);
+  return list?.items ?? [];
 }
 
 function stripService({ metadata, spec }: Service): Service {

@@ -5,7 +5,12 @@
 
 import { messageOf } from "../../lib/error-message.ts";
 import { RetryBackoff } from "../../lib/kube/backoff.ts";
-import { isNotFound, isUnanswered, type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import {
+  isUnanswered,
+  type KubeClient,
+  KubeError,
+  undefinedIfNotFound,
+} from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
@@ -84,11 +89,8 @@ async function ensureOnce(
   data: Secret["data"],
 ): Promise<Secret | undefined> {
   const { client, log, namespace, name } = options;
-  try {
-    return await client.get(secrets, { namespace, name });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  const found = await client.get(secrets, { namespace, name }).catch(undefinedIfNotFound);
+  if (found !== undefined) return found;
   const text = Buffer.from(options.randomBytes()).toString("base64").replace(/=+$/, "");
   try {
     await client.create(secrets, {

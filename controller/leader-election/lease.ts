@@ -3,7 +3,13 @@
  * (coordination.k8s.io). The Lease has no owner: if the garbage collector deleted it while its
  * holder still runs, there would be two leaders (split brain).
  */
-import { isConflict, isNotFound, isOutage, type KubeClient } from "../../lib/kube/client.ts";
+import {
+  isConflict,
+  isNotFound,
+  isOutage,
+  type KubeClient,
+  undefinedIfNotFound,
+} from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { leases, type Lease } from "../../lib/kube/objects.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
@@ -179,14 +185,9 @@ export class LeaderElector {
     this.#input(input);
   }
 
-  async #read(): Promise<Lease | undefined> {
+  #read(): Promise<Lease | undefined> {
     const { client, namespace, name } = this.#options;
-    try {
-      return await client.get(leases, { namespace, name });
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
+    return client.get(leases, { namespace, name }).catch(undefinedIfNotFound);
   }
 
   #write(write: LeaseWrite, resourceVersion: string | undefined): Promise<Lease> {

@@ -4,7 +4,7 @@
  * certificates in a Secret, and the API server trusts exactly the certificates in that Secret.
  */
 import { X509Certificate } from "node:crypto";
-import { isConflict, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { isConflict, type KubeClient, undefinedIfNotFound } from "../../lib/kube/client.ts";
 import { secrets } from "../../lib/kube/objects.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
 
@@ -44,10 +44,7 @@ export async function publishCertificate(
   attemptsLeft = MAX_ATTEMPTS,
 ): Promise<string> {
   const { client, namespace, secretName: name } = options;
-  const secret = await client.get(secrets, { namespace, name }).catch((error: unknown) => {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  });
+  const secret = await client.get(secrets, { namespace, name }).catch(undefinedIfNotFound);
   const stored = Buffer.from(secret?.data?.[BUNDLE] ?? "", "base64").toString();
   const certificates: string[] = stored.match(PEM) ?? [];
   const own = certificatePem.trim();

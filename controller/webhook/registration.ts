@@ -1,7 +1,7 @@
 /** Injects the webhooks' certificate as the caBundle of their ValidatingWebhookConfiguration. */
 
 import { isDeepStrictEqual } from "node:util";
-import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { type KubeClient, undefinedIfNotFound } from "../../lib/kube/client.ts";
 import {
   validatingWebhookConfigurations,
   type ValidatingWebhookConfiguration,
@@ -34,10 +34,7 @@ export async function register({
   certificatePem,
 }: Registration): Promise<boolean> {
   const name = { name: WEBHOOK_CONFIGURATION };
-  const found = await client.get(validatingWebhookConfigurations, name).catch((error: unknown) => {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  });
+  const found = await client.get(validatingWebhookConfigurations, name).catch(undefinedIfNotFound);
   const caBundle = Buffer.from(certificatePem).toString("base64");
   // A webhook that calls a url is Herald's too, because the configuration has Herald's name.
   const callsHerald = ({ service: called, url }: WebhookClientConfig): boolean =>

@@ -1,5 +1,5 @@
 /** The HTTP handlers of the validating webhooks and of the conversion webhook. */
-import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { type KubeClient, undefinedIfNotFound } from "../../lib/kube/client.ts";
 import {
   type CustomResource,
   type Node,
@@ -48,9 +48,11 @@ function existingObjects(client: KubeClient, namespace: string): ExistingObjects
     nodes: batchedReads(
       async () => (await client.list(nodes, { transform: withoutStatus, ...deadline() })).items,
     ),
-    serviceCidrs: batchedReads(
-      async () => (await client.list(serviceCidrs, deadline()).catch(noneIfUnknown)).items,
-    ),
+    serviceCidrs: batchedReads(async () => {
+      // Kubernetes before 1.33 has no ServiceCIDRs, and answers with a 404.
+      const list = await client.list(serviceCidrs, deadline()).catch(undefinedIfNotFound);
+      return list?.items ?? [];
+    }),
   };
 }
 
@@ -76,10 +78,4 @@ function withoutStatus({ metadata: { name, labels }, spec }: Node): Node {
     metadata: { name, ...(labels === undefined ? {} : { labels }) },
     ...(spec?.podCIDRs === undefined ? {} : { spec: { podCIDRs: spec.podCIDRs } }),
   };
-}
-
-/** Turns a 404 into an empty list, because Kubernetes before 1.33 has no ServiceCIDRs. */
-function noneIfUnknown(error: unknown): { readonly items: [] } {
-  if (isNotFound(error)) return { items: [] };
-  throw error;
 }

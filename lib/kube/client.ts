@@ -66,6 +66,12 @@ export function isNotFound(error: unknown): boolean {
   return hasCode(error, 404);
 }
 
+/** A handler for a request's `catch` that turns a 404 into undefined, and throws other errors. */
+export function undefinedIfNotFound(error: unknown): undefined {
+  if (isNotFound(error)) return undefined;
+  throw error;
+}
+
 /** Whether the error is a 409: the object has changed since it was read, or exists already. */
 export function isConflict(error: unknown): boolean {
   return hasCode(error, 409);
