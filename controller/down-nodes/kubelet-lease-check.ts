@@ -10,13 +10,11 @@
  */
 import { compareText } from "../../lib/compare-text.ts";
 import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
-import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { isNotFound } from "../../lib/kube/client.ts";
+import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { configurationStates, type CustomResource, leases } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
-import type { Clock } from "../../lib/runtime/clock.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
-import type { Random } from "../../lib/runtime/random.ts";
 import { CONTROLLER_STATE } from "../../lib/status/contested-services.ts";
 import {
   keyOfReport,
@@ -41,13 +39,7 @@ const CONCURRENCY = 4;
 const WRITE_MS = 1_000;
 
 /** The dependencies of a `KubeletLeaseCheck`. */
-export interface KubeletLeaseCheckOptions {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  /** Herald's own namespace. */
-  readonly namespace: string;
+export interface KubeletLeaseCheckOptions extends KubeDependencies {
   /** Called when the kubelet of a reported node has proved to be alive. */
   readonly onKubeletAlive: () => void;
 }

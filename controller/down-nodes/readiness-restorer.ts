@@ -9,13 +9,11 @@
  * - The pod's Services can no longer do without it, usually because they no longer have a ready pod
  *   on another node.
  */
-import type { KubeClient } from "../../lib/kube/client.ts";
+import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
 import { nodes, type Pod } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { isNotReady } from "../../lib/placement/object-info.ts";
-import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
-import type { Random } from "../../lib/runtime/random.ts";
+import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { SpeakerProcess } from "../../lib/status/speaker-status.ts";
 import { nodesIn, type NodeStates } from "./node-states.ts";
 import {
@@ -67,15 +65,9 @@ export interface NodeToRestore {
 }
 
 /** The dependencies of a `ReadinessRestorer`. */
-export interface ReadinessRestorerOptions {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface ReadinessRestorerOptions extends KubeDependencies {
   readonly askSpeaker: AskSpeaker;
   readonly slices: SliceFollower;
-  /** Herald's own namespace. */
-  readonly namespace: string;
   /** The present state of each node. */
   readonly nodeStates: () => NodeStates;
   /** The nodes that most speakers can't reach, although nothing indicates that they have failed. */
@@ -96,8 +88,7 @@ export class ReadinessRestorer {
 
   constructor(options: ReadinessRestorerOptions) {
     this.#options = options;
-    const { clock, random, log } = options;
-    this.#queue = new WorkQueue({ name: "marks", clock, random, log, baseBackoffMs: 100 });
+    this.#queue = new WorkQueue({ ...options, name: "marks", baseBackoffMs: 100 });
     this.#queue.run((node) => this.#reconcile(node), { concurrency: CONCURRENCY });
   }
 

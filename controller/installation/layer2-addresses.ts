@@ -9,7 +9,8 @@
 import { VALID } from "../../lib/config/check-each.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
-import { isConflict, isUnanswered, type KubeClient } from "../../lib/kube/client.ts";
+import { isConflict, isUnanswered } from "../../lib/kube/client.ts";
+import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import {
@@ -21,9 +22,6 @@ import {
   type ResourceType,
 } from "../../lib/kube/objects.ts";
 import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
-import type { Clock } from "../../lib/runtime/clock.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
-import type { Random } from "../../lib/runtime/random.ts";
 
 /** Name of both objects. The chart's Role allows no other. */
 const NAME = "herald";
@@ -36,13 +34,8 @@ const KEY = "layer2Addresses";
 const GATHER_MS = 1_000;
 
 /** The dependencies of `Layer2Addresses`, and the ranges from the Helm value. */
-export interface Layer2AddressesOptions {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface Layer2AddressesOptions extends KubeDependencies {
   readonly recorder: Pick<EventRecorder, "event">;
-  readonly namespace: string;
   /** IP ranges, as in the spec of a pool. */
   readonly addresses: readonly string[];
   /** Called with the reasons why the value isn't applied. None means that it is. */
@@ -71,9 +64,9 @@ export class Layer2Addresses {
   #isStopped = false;
 
   constructor(options: Layer2AddressesOptions) {
-    const { clock, random, log, addresses } = options;
+    const { clock, addresses } = options;
     this.#options = options;
-    this.#queue = new WorkQueue({ name: KEY, clock, random, log, baseBackoffMs: 1_000 });
+    this.#queue = new WorkQueue({ ...options, name: KEY, baseBackoffMs: 1_000 });
     this.#corrections = new CorrectionBackoff(clock, 0);
     this.#pool = this.#target(ipAddressPools, { addresses });
     this.#targets = [this.#pool, this.#target(l2Advertisements, { ipAddressPools: [NAME] })];
@@ -96,13 +89,8 @@ export class Layer2Addresses {
   }
 
   #target(type: Target["type"], spec: object): Target {
-    const { client, clock, random, log, namespace } = this.#options;
     const informer = new Informer({
-      client,
-      clock,
-      random,
-      log,
-      namespace,
+      ...this.#options,
       type,
       fieldSelector: `metadata.name=${NAME}`,
       // The informer's default transform would drop the annotation with the last applied spec.

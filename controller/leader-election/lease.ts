@@ -3,20 +3,13 @@
  * (coordination.k8s.io). The Lease has no owner: if the garbage collector deleted it while its
  * holder still runs, there would be two leaders (split brain).
  */
-import {
-  isConflict,
-  isNotFound,
-  isOutage,
-  type KubeClient,
-  undefinedIfNotFound,
-} from "../../lib/kube/client.ts";
+import { isConflict, isNotFound, isOutage, undefinedIfNotFound } from "../../lib/kube/client.ts";
+import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { leases, type Lease } from "../../lib/kube/objects.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
 import { nonEmpty } from "../../lib/non-empty.ts";
-import { type Clock, rfc3339Micros, sleep, type Timer } from "../../lib/runtime/clock.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
-import type { Random } from "../../lib/runtime/random.ts";
+import { rfc3339Micros, sleep, type Timer } from "../../lib/runtime/clock.ts";
 import {
   LEASE_TIMINGS,
   LeaseMachine,
@@ -27,12 +20,7 @@ import {
 } from "./lease-machine.ts";
 
 /** The Lease to compete for, this candidate's identity, and the callbacks for the result. */
-export interface LeaderElectorOptions {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly namespace: string;
+export interface LeaderElectorOptions extends KubeDependencies {
   /** Name of the Lease. */
   readonly name: string;
   /** Name of this candidate, different for each process. */
@@ -73,15 +61,10 @@ export class LeaderElector {
   constructor(options: LeaderElectorOptions) {
     this.#options = options;
     this.#machine = new LeaseMachine({ ...options, timings: LEASE_TIMINGS });
-    const { client, clock, random, log, namespace, name } = options;
     this.#informer = new Informer({
-      client,
-      clock,
-      random,
-      log,
+      ...options,
       type: leases,
-      namespace,
-      fieldSelector: `metadata.name=${name}`,
+      fieldSelector: `metadata.name=${options.name}`,
       transform: ({ metadata, spec = {} }) => ({ metadata: identityOf(metadata), spec }),
       onChange: ({ kind, object }) =>
         this.#input({ kind: "changed", lease: kind === "deleted" ? undefined : observed(object) }),

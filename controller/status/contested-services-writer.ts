@@ -1,10 +1,8 @@
 /** Writes `contestedServices` of the controller's ConfigurationState. */
-import type { KubeClient } from "../../lib/kube/client.ts";
+import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
 import { configurationStates } from "../../lib/kube/objects.ts";
 import { WorkQueue } from "../../lib/kube/work-queue.ts";
-import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
-import type { Random } from "../../lib/runtime/random.ts";
+import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import {
   type OverwriteReason,
   CONTESTED_ENTRY_TTL_MS,
@@ -17,27 +15,17 @@ const KEY = "contested";
 /** Reports within this time become one write (milliseconds). */
 const GATHER_MS = 1_000;
 
-/** The dependencies of a `ContestedServicesWriter`. */
-export interface ContestedServicesWriterOptions {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  /** Herald's own namespace. */
-  readonly namespace: string;
-}
-
 /**
  * Lists the Services whose status another program keeps overwriting, such as a second load
  * balancer. The list is in the ConfigurationState, because that program could overwrite a condition
  * too.
  */
 export class ContestedServicesWriter {
-  readonly #options: ContestedServicesWriterOptions;
+  readonly #options: KubeDependencies;
   readonly #queue: WorkQueue;
   #contested: readonly ContestedService[] = [];
 
-  constructor(options: ContestedServicesWriterOptions) {
+  constructor(options: KubeDependencies) {
     this.#options = options;
     this.#queue = new WorkQueue({ ...options, name: "contestedServices" });
     this.#queue.run(() => this.#write());
