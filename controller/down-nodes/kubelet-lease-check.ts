@@ -22,6 +22,7 @@ import {
   reportsWithLiveKubeletOf,
   type ReportId,
 } from "../../lib/status/down-nodes.ts";
+import { patchControllerState } from "../status/controller-state.ts";
 
 const LEASE_NAMESPACE = "kube-node-lease";
 /**
@@ -173,16 +174,10 @@ export class KubeletLeaseCheck {
    * @throws KubeError
    */
   async #publish(): Promise<WorkResult> {
-    const { client, namespace } = this.#options;
     const states = this.#state?.list() ?? [];
     this.#corrections.made(CONTROLLER_STATE);
     if (states.length === 0 || this.#isPublished(states)) return "done";
-    await client.patch(
-      configurationStates,
-      { namespace, name: CONTROLLER_STATE },
-      { status: { refutedReports: this.#toPublish } },
-      { subresource: "status" },
-    );
+    await patchControllerState(this.#options, { refutedReports: this.#toPublish });
     return "done";
   }
 }

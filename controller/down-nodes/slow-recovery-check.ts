@@ -16,6 +16,7 @@ import {
   slowRecoveryCausesOf,
   SLOW_RECOVERY,
 } from "../../lib/status/slow-recovery.ts";
+import { patchControllerState } from "../status/controller-state.ts";
 import { findSlowRecoveryCause, type SlowRecoveryCauseOptions } from "./slow-recovery-cause.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
@@ -105,15 +106,7 @@ export class SlowRecoveryCheck {
     const removals = [...stored.keys()]
       .filter((pod) => !running.has(pod))
       .map((pod) => [pod, null]);
-    await client.patch(
-      configurationStates,
-      { namespace, name: CONTROLLER_STATE },
-      {
-        status: {
-          markingObstacles: { ...Object.fromEntries(removals), [podName]: cause ?? null },
-        },
-      },
-      { subresource: "status" },
-    );
+    const markingObstacles = { ...Object.fromEntries(removals), [podName]: cause ?? null };
+    await patchControllerState(this.#options, { markingObstacles });
   }
 }

@@ -1,15 +1,14 @@
 /** Writes `contestedServices` of the controller's ConfigurationState. */
 import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
-import { configurationStates } from "../../lib/kube/objects.ts";
 import { WorkQueue } from "../../lib/kube/work-queue.ts";
 import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import {
   type OverwriteReason,
   CONTESTED_ENTRY_TTL_MS,
   type ContestedService,
-  CONTROLLER_STATE,
   MAX_CONTESTED_SERVICES,
 } from "../../lib/status/contested-services.ts";
+import { patchControllerState } from "./controller-state.ts";
 
 const KEY = "contested";
 /** Reports within this time become one write (milliseconds). */
@@ -61,14 +60,7 @@ export class ContestedServicesWriter {
    * @throws KubeError
    */
   async #write(): Promise<"done"> {
-    const { client, namespace } = this.#options;
-    // A merge patch, because server-side apply fails if MetalLB's CRD lacks the field.
-    await client.patch(
-      configurationStates,
-      { namespace, name: CONTROLLER_STATE },
-      { status: { contestedServices: this.#contested } },
-      { subresource: "status" },
-    );
+    await patchControllerState(this.#options, { contestedServices: this.#contested });
     return "done";
   }
 }
