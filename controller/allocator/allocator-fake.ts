@@ -1,6 +1,7 @@
 /** Shorthands for the tests of the allocator. */
 import type { AllocationRequest, Allocation, AddressConstraints, Refusal } from "./allocation.ts";
 import type { Allocator } from "./allocator.ts";
+import type { SharingConfig } from "./sharing.ts";
 
 /** Asks the allocator for addresses, and commits its decision unless the request is refused. */
 export function allocate(allocator: Allocator, request: AllocationRequest): Allocation | Refusal {
@@ -22,4 +23,14 @@ export function keep(
 ): void {
   const { addresses: _, ...rest } = request;
   allocator.commit(allocator.decide(rest, { isInGracePeriod }));
+}
+
+/** Builds the sharing config of a Service. */
+export function sharingConfig(
+  key: string,
+  backend: string,
+  ports: readonly string[],
+  isRequested = false,
+): SharingConfig {
+  return { key, backend, ports: new Set(ports), isRequested };
 }

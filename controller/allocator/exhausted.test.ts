@@ -2,9 +2,8 @@ import { expect, test } from "vitest";
 import type { Pool } from "../../lib/config/config.ts";
 import { parseIpRange } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest, Allocation, Refusal } from "./allocation.ts";
-import { allocate } from "./allocator-fake.ts";
+import { allocate, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
-import { sharingConfig } from "./sharing.ts";
 
 const DUAL = { families: ["IPv4", "IPv6"], preferDualStack: false } as const;
 const IPV4 = { families: ["IPv4"], preferDualStack: false } as const;

@@ -3,9 +3,8 @@ import { describe, expect, test } from "vitest";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
-import { allocate, keep } from "./allocator-fake.ts";
+import { allocate, keep, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
-import { sharingConfig } from "./sharing.ts";
 
 type Fields = Partial<AllocationRequest>;
 

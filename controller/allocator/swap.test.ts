@@ -2,9 +2,8 @@ import { expect, test } from "vitest";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
-import { allocate } from "./allocator-fake.ts";
+import { allocate, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
-import { sharingConfig } from "./sharing.ts";
 
 function setPool(allocator: Allocator, name: string, range: string): void {
   const pools = [{ metadata: { name }, spec: { addresses: [range, "fd00::/64"] } }];

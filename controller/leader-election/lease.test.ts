@@ -57,7 +57,6 @@ describe("LeaderElector", () => {
       holderIdentity: "b",
       leaseTransitions: 1,
     });
-    expect(second.isLeader).toBe(true);
     const last = second.stop();
     await clock.advance(0);
     await last;

@@ -95,10 +95,6 @@ export class LeaderElector {
     this.#timer?.cancel();
   }
 
-  get isLeader(): boolean {
-    return this.#machine.isLeader;
-  }
-
   #input(input: LeaseInput): void {
     const { clock } = this.#options;
     for (const output of this.#machine.handle(input, clock.now())) this.#perform(output);

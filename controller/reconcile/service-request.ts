@@ -16,7 +16,6 @@ import {
 import { nonEmpty } from "../../lib/non-empty.ts";
 import type { AllocationRequest, AddressConstraints } from "../allocator/allocation.ts";
 import { addressList } from "../allocator/refusals.ts";
-import { sharingConfig } from "../allocator/sharing.ts";
 import { poolAdmits } from "./pool-access.ts";
 
 /** Whether a Service wants addresses from Herald, and if so, which ones. */
@@ -119,7 +118,7 @@ function readSharing(
     : [];
   const ports = (spec.ports ?? []).map(({ protocol, port }) => `${protocol ?? "TCP"}/${port}`);
   const backend = selector.length === 0 ? "" : JSON.stringify(selector);
-  return { sharing: sharingConfig(key, backend, ports, isRequested) };
+  return { sharing: { key, backend, ports: new Set(ports), isRequested } };
 }
 
 /** The families of the cluster IPs. Kubernetes lists the primary one first. */
