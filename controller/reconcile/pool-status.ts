@@ -2,6 +2,7 @@
 import { VALID } from "../../lib/config/check-each.ts";
 import type { FieldError, Pool } from "../../lib/config/config.ts";
 import type { Condition, CustomResource } from "../../lib/kube/objects.ts";
+import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { clipMessage, type NewCondition, withCondition } from "./conditions.ts";
 
@@ -20,14 +21,6 @@ export interface PoolStatusPatch {
   readonly status: Readonly<Record<string, unknown>>;
 }
 
-interface CurrentStatus {
-  readonly assignedIPv4?: unknown;
-  readonly assignedIPv6?: unknown;
-  readonly availableIPv4?: unknown;
-  readonly availableIPv6?: unknown;
-  readonly conditions?: Condition[];
-}
-
 /**
  * The patch from the pool's actual status to the desired one. Undefined if they are equal.
  *
@@ -38,8 +31,7 @@ export function poolStatusPatch(
   view: PoolView,
   now: string,
 ): PoolStatusPatch | undefined {
-  const current: CurrentStatus =
-    typeof object.status === "object" && object.status !== null ? object.status : {};
+  const current = fieldsOf(object.status);
   const name = object.metadata.name;
   const ipv4 = view.allocator.pools.count(name, "IPv4");
   const ipv6 = view.allocator.pools.count(name, "IPv6");
@@ -51,12 +43,10 @@ export function poolStatusPatch(
   } as const;
   // The cache has the counters as JSON numbers, so counters beyond 2^53 are compared after
   // rounding.
-  const sameCounters =
-    current.assignedIPv4 === Number(counters.assignedIPv4) &&
-    current.assignedIPv6 === Number(counters.assignedIPv6) &&
-    current.availableIPv4 === Number(counters.availableIPv4) &&
-    current.availableIPv6 === Number(counters.availableIPv6);
-  const before = Array.isArray(current.conditions) ? current.conditions : [];
+  const sameCounters = Object.entries(counters).every(
+    ([field, value]) => current[field] === Number(value),
+  );
+  const before: Condition[] = Array.isArray(current["conditions"]) ? current["conditions"] : [];
   const conditions = withCondition(before, conditionFor(object, view), now);
   if (sameCounters && conditions === before) return undefined;
   const numbers = Object.fromEntries(

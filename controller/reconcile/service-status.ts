@@ -5,7 +5,7 @@
 import { IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
 import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
 import { conditionOf, type NewCondition, withCondition } from "./conditions.ts";
 
 /**
@@ -50,13 +50,8 @@ export interface DesiredStatus {
  * are left out.
  */
 export function statusAddresses(service: Service): IpAddress[] {
-  return (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => {
-    try {
-      return ip === undefined ? [] : [parseIpAddress(ip)];
-    } catch {
-      return [];
-    }
-  });
+  const ingress = service.status?.loadBalancer?.ingress ?? [];
+  return ingress.flatMap(({ ip }) => (ip === undefined ? [] : (tryParseIpAddress(ip) ?? [])));
 }
 
 /**

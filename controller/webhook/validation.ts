@@ -24,6 +24,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { sleep, systemClock } from "../../lib/runtime/clock.ts";
+import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 import type { AdmissionRequest, AdmissionResponse } from "./review.ts";
 
 /**
@@ -205,7 +206,7 @@ async function refuseWhileUsed(
   const peers = await existing.list(bgpPeers);
   const user = peers.find(
     ({ metadata, spec }) =>
-      metadata.deletionTimestamp === undefined && specField(spec, "bfdProfile") === request.name,
+      metadata.deletionTimestamp === undefined && fieldsOf(spec)["bfdProfile"] === request.name,
   );
   if (user === undefined) return {};
   return {
@@ -213,11 +214,6 @@ async function refuseWhileUsed(
       `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ` +
       `${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
   };
-}
-
-/** A field of a spec that hasn't been validated. */
-function specField(spec: unknown, name: string): unknown {
-  return typeof spec === "object" && spec !== null ? Reflect.get(spec, name) : undefined;
 }
 
 /**
@@ -238,6 +234,6 @@ async function poolWarnings(
 }
 
 async function peerWarnings({ spec }: CustomResource): Promise<readonly string[]> {
-  const deprecated = specField(spec, "disableMP") === true;
+  const deprecated = fieldsOf(spec)["disableMP"] === true;
   return deprecated ? ["spec.disableMP is deprecated and has no effect. Remove it."] : [];
 }
