@@ -83,10 +83,7 @@ export function readServiceRequest(
   try {
     const addresses = readAddresses(specIp, annotatedIps);
     const pool = nonEmpty(annotations.addressPool);
-    return {
-      kind: "wanted",
-      request: { ...keep, addresses, ...(pool === undefined ? {} : { pool }) },
-    };
+    return { kind: "wanted", request: { ...keep, addresses, pool } };
   } catch (error) {
     const reason = messageOf(error);
     return {

@@ -40,7 +40,7 @@ export interface ServiceStatusPatch {
 export interface DesiredStatus {
   readonly addresses: readonly IpAddress[];
   /** The name of the pool. If absent, the annotation is removed. */
-  readonly pool?: string;
+  readonly pool?: string | undefined;
   /** The condition AddressAssigned. If absent, both of Herald's conditions are removed. */
   readonly condition?: NewCondition;
 }

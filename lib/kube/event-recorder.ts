@@ -29,7 +29,7 @@ export interface EventRecorderOptions {
   /** `source.component`, e.g. "metallb-controller". */
   readonly component: string;
   /** `source.host`: the name of the node or pod. */
-  readonly host?: string;
+  readonly host?: string | undefined;
 }
 
 /**
