@@ -202,8 +202,8 @@ export class VipCandidates {
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
     // advantage for a node whose own rules are stale too.
     const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));
-    // The node's lead in the interface score counts only as far as it isn't new: a new link gives no
-    // lead at all, and a change of subnets none beyond the one that the node had before.
+    // The node's lead in the interface score counts only as far as it isn't new: a new link gives
+    // no lead at all, and a change of subnets none beyond the one that the node had before.
     const advantage = Math.min(
       priority.interfaceScore - leader.interfaceScore,
       this.#context.newLinks.isPending(node) ? 0 : Infinity,
