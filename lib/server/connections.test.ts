@@ -23,7 +23,7 @@ const OK = textResponse(200, "ok");
 
 const post = (length: number): string => GET.replace("\r\n", `\r\ncontent-length: ${length}\r\n`);
 
-interface Scene {
+interface Fixture {
   readonly clock: FakeClock;
   /** The requests that have reached `answer`. */
   readonly requests: readonly IncomingMessage[];
@@ -33,7 +33,7 @@ interface Scene {
   readonly closed: () => number[];
 }
 
-async function start(answer = async (_request: IncomingMessage) => OK): Promise<Scene> {
+async function start(answer = async (_request: IncomingMessage) => OK): Promise<Fixture> {
   const clock = new FakeClock();
   const requests: IncomingMessage[] = [];
   /** The server's ends of the connections. */
