@@ -7,7 +7,7 @@ import {
   pods,
   type Service,
 } from "../../lib/kube/objects.ts";
-import { DuplicateDetectingClient } from "./delaying-client-fake.ts";
+import { DelayingClient, DuplicateDetectingClient } from "./delaying-client-fake.ts";
 import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 const BROKEN = new KubeError({ code: 500, reason: "InternalError", message: "etcd" });
@@ -236,6 +236,28 @@ describe("a request for an IP counts during the quiet period", () => {
     if (gap > 0) await world.settle(gap);
     world.drop("ingress");
     await expectNextBefore(world, "pending");
+  });
+
+  test("if its Service is new, and waits behind slow writes for other Services", async () => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1/32"]);
+    world.service("ingress", { ingress: ["10.0.0.1"] });
+    world.service("pending");
+    const client = new DelayingClient(world.client);
+    await world.lead({ client });
+    await world.settle(60_000);
+    client.delay("patch", "services");
+    for (let last = 1; last <= 40; last++) {
+      world.service(`other-${last}`, { spec: { loadBalancerIP: `10.9.0.${last}` } });
+    }
+    await world.settle(100);
+    world.service("next", { spec: { loadBalancerIP: "10.0.0.1" } });
+    await world.settle(2_000);
+    world.drop("ingress");
+    await world.settle(100);
+    client.release();
+    await world.settle(5_000);
+    expect(world.ip("next")).toBe("10.0.0.1");
   });
 
   test("if it's the last free IP, and another Service is created", async () => {
