@@ -107,10 +107,10 @@ export function interfaceInSameNetwork(
   });
 }
 
-/** The addresses of each interface that leads out of the node, by the interface's name. */
-export function linksOf(interfaces: readonly PeerInterface[]): Map<string, readonly OwnAddress[]> {
+/** The interfaces that lead out of the node, by name. */
+export function linksOf(interfaces: readonly PeerInterface[]): Map<string, PeerInterface> {
   const linked = interfaces.filter(({ isHostOnly }) => isHostOnly !== true);
-  return new Map(linked.map(({ name, addresses }) => [name, addresses]));
+  return new Map(linked.map((each) => [each.name, each]));
 }
 
 /** Whether the address is configured on one of the interfaces. */

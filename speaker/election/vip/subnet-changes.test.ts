@@ -10,6 +10,7 @@ function link(name: string, ...cidrs: string[]): PeerInterface {
 
 const NUMBERED = link("br0", "10.0.0.1/24");
 const UNNUMBERED = link("br0");
+const SECONDARY = { ...link("br0", "10.0.0.1/24", "10.1.0.1/24"), isSecondary: true };
 
 /** Node "a" has these interfaces, one list after the other. */
 function changesOf(...history: PeerInterface[][]): SubnetChanges {
@@ -31,6 +32,7 @@ test.each<[string, PeerInterface[][]]>([
 
 test.each<[string, PeerInterface[][]]>([
   ["two changes", [[NUMBERED], [UNNUMBERED], [link("br0", "10.1.0.1/24")]]],
+  ["a new subnet that it shares with another interface", [[NUMBERED], [SECONDARY]]],
   ["a link that returns without its address", [[NUMBERED], [], [UNNUMBERED]]],
 ])("the first addresses count after %s", (_, history) => {
   const change = changesOf(...history).of("a");

@@ -5,7 +5,6 @@
  * if it would also do so with the former addresses of both.
  */
 
-import type { OwnAddress } from "../../layer2/network-interface.ts";
 import type { Instant } from "../../state-machine/machine.ts";
 import type { PeerInterface } from "../messages/message.ts";
 import { SUBNET_DELAY_MS } from "../timing.ts";
@@ -14,9 +13,9 @@ import { PreemptDelay } from "./preempt-delay.ts";
 
 /** The changes of one node's subnets that are too recent to move a VIP. */
 export interface SubnetChange {
-  /** By the name of each changed interface: its addresses before the first change. */
-  readonly addresses: ReadonlyMap<string, readonly OwnAddress[]>;
-  /** The node's present interfaces, with those addresses. */
+  /** Each changed interface as it was before the first change, by name. */
+  readonly originals: ReadonlyMap<string, PeerInterface>;
+  /** The node's present interfaces, with the changed ones as they were before. */
   readonly interfaces: readonly PeerInterface[];
   /** One of the changed interfaces has lost its link. */
   readonly hasLostLink: boolean;
@@ -40,24 +39,25 @@ export class SubnetChanges {
   ): void {
     const present = linksOf(after);
     const changed = [...linksOf(before)].filter(([name, former]) => {
-      return !haveSameSubnets(former, present.get(name) ?? []);
+      return !haveSameSubnets(former, present.get(name));
     });
-    const addresses = new Map([...changed, ...(this.of(node)?.addresses ?? [])]);
+    const originals = new Map([...changed, ...(this.of(node)?.originals ?? [])]);
     // A change that has been undone ends its wait, so the next one gets a whole wait again.
-    for (const [name, former] of addresses) {
+    for (const [name, former] of originals) {
       const actual = present.get(name);
-      if (actual !== undefined && haveSameSubnets(former, actual)) addresses.delete(name);
+      if (actual !== undefined && haveSameSubnets(former, actual)) originals.delete(name);
     }
 
-    if (addresses.size === 0) {
+    if (originals.size === 0) {
       this.forget(node);
     } else {
       const interfaces = after.map((each) => {
-        const former = present.has(each.name) ? addresses.get(each.name) : undefined;
-        return { ...each, addresses: former ?? each.addresses };
+        const former = present.has(each.name) ? originals.get(each.name) : undefined;
+        // Without any IPv6 address, an interface can't answer NDP, so the present state counts.
+        return former === undefined ? each : { ...former, hasIpv6: each.hasIpv6 };
       });
-      const hasLostLink = addresses.keys().some((name) => !present.has(name));
-      this.#changes.set(node, { addresses, interfaces, hasLostLink });
+      const hasLostLink = originals.keys().some((name) => !present.has(name));
+      this.#changes.set(node, { originals, interfaces, hasLostLink });
     }
     if (changed.length === 0) return;
     for (const each of this.#changes.keys()) this.#delay.start(each, now);
@@ -82,6 +82,8 @@ export class SubnetChanges {
   }
 }
 
-function haveSameSubnets(a: readonly OwnAddress[], b: readonly OwnAddress[]): boolean {
-  return new Set(a.map(networkOf)).symmetricDifference(new Set(b.map(networkOf))).size === 0;
+/** Whether two interfaces are in the same subnets. An absent one is in none. */
+function haveSameSubnets(a: PeerInterface, b: PeerInterface | undefined): boolean {
+  const subnets = new Set(a.addresses.map(networkOf));
+  return subnets.symmetricDifference(new Set(b?.addresses.map(networkOf))).size === 0;
 }

@@ -209,6 +209,8 @@ export class VipCandidates {
       this.#context.newLinks.isPending(node) ? 0 : Infinity,
       this.#formerAdvantage(priority, leader),
     );
+    // Between two nodes that both may fail to forward, a preference isn't worth a move.
+    if (!leader.isReady && !isReady && advantage <= 0) return undefined;
     return { ...priority, isReady, interfaceScore: leader.interfaceScore + advantage };
   }
 

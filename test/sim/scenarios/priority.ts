@@ -244,6 +244,20 @@ const staleEverywhere: Scenario = {
   },
 };
 
+const preferredButStale: Scenario = {
+  name: "a NotReady leader with stale rules doesn't yield to a preferred node that is no better",
+  run(seed, elector) {
+    const { fixture, leader, second, third } = oneVip(seed, elector);
+    const begin = fixture.cluster.now;
+    fixture.stopKubeProxy(leader, second, third);
+    fixture.setNotReady(leader, second);
+    fixture.run(20_000);
+    fixture.prefer(second);
+    fixture.run(20_000);
+    fixture.expectNoMoves(begin);
+  },
+};
+
 const briefEvidence = (["alone", "with all others, and is the last to return"] as const).map(
   (how): Scenario => ({
     name: `a NotReady leader keeps its VIPs if it loses the API server for a while, ${how}`,
@@ -493,6 +507,7 @@ export const priorityScenarios: readonly Scenario[] = [
   notReady,
   forwardsWhileNotReady,
   staleEverywhere,
+  preferredButStale,
   ...briefEvidence,
   unwillingSuccessor,
   restartWhileNotReady,
