@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import * as footprint from "./footprint/cases.ts";
 import { medianFigures, type Recorded, worstRun } from "./results.ts";
 import { SUMMARY_PAGES, withFigures } from "./summary.ts";
 
@@ -25,20 +24,6 @@ test("a table shows the median of all runs, if there are at least three", () => 
   const page = withFigures("<!-- figures: costs -->\nold\n<!-- end -->", medianFigures(runs));
   expect(page).toContain("| Memory on three nodes (PSS) | 305 MB | Not measured | Not measured |");
   expect(page).not.toContain("old");
-});
-
-test.each([
-  ["costs", 2, ["in the first minutes"]],
-  ["costs", 3, ["after 15 minutes"]],
-  ["allCosts", 2, ["in the first minutes"]],
-  ["allCosts", 3, ["in the first minutes", "after 15 minutes"]],
-])("the table %s, with %i runs of 15 minutes, shows the CPU time %j", (table, samples, times) => {
-  const products = [footprint.HERALD, footprint.METALLB_DEFAULT, footprint.METALLB_WITHOUT_FRR];
-  const runs = products.map((name) =>
-    run(name, 10, { case: `${name}: ${footprint.LASTING_CPU}`, samples }),
-  );
-  const page = withFigures(`<!-- figures: ${table} -->\n<!-- end -->`, medianFigures(runs));
-  expect(page.match(/(?<=CPU on three nodes, idle, )[^|]+(?= \|)/g)).toEqual(times);
 });
 
 test("a run that gave up counts as the longest, and the goal is the newest", () => {

@@ -53,17 +53,12 @@ function outage(title: string, quantity: string): Row {
   return { title, bench: "failover-kind", case: what, metric: "p50", format: seconds };
 }
 
-/** The idle CPU time at those times at which it's measured, the latest last. */
-function cpuRows(figures: readonly Figure[]): Row[] {
-  const early = cost("CPU on three nodes, idle, in the first minutes", footprint.CPU, percent);
-  const lasting = cost(
-    "CPU on three nodes, idle, after 15 minutes",
-    footprint.LASTING_CPU,
-    percent,
-  );
-  const isMeasured = COLUMNS.every((column) => cellOf(lasting, column, figures) !== NOT_MEASURED);
-  return isMeasured ? [early, lasting] : [early];
-}
+const EARLY_CPU = cost("CPU on three nodes, idle, in the first minutes", footprint.CPU, percent);
+const LASTING_CPU = cost(
+  "CPU on three nodes, idle, after 15 minutes",
+  footprint.LASTING_CPU,
+  percent,
+);
 
 function costs(cpu: readonly Row[]): Row[] {
   return [
@@ -82,8 +77,8 @@ const FAILOVER: readonly Row[] = [
 
 const TABLES: Readonly<Record<string, (figures: readonly Figure[]) => string>> = {
   failover: (figures) => comparison(FAILOVER, figures),
-  costs: (figures) => comparison(costs(cpuRows(figures).slice(-1)), figures),
-  allCosts: (figures) => comparison(costs(cpuRows(figures)), figures),
+  costs: (figures) => comparison(costs([LASTING_CPU]), figures),
+  allCosts: (figures) => comparison(costs([EARLY_CPU, LASTING_CPU]), figures),
   size: sizeTable,
 };
 
