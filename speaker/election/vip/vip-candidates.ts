@@ -209,9 +209,11 @@ export class VipCandidates {
       this.#context.newLinks.isPending(node) ? 0 : Infinity,
       this.#formerAdvantage(priority, leader),
     );
-    // Between two nodes that both may fail to forward, a preference isn't worth a move.
-    if (!leader.isReady && !isReady && advantage <= 0) return undefined;
-    return { ...priority, isReady, interfaceScore: leader.interfaceScore + advantage };
+    const competing = { ...priority, isReady, interfaceScore: leader.interfaceScore + advantage };
+    // Against a node that may fail to forward too, the leader counts as Ready. Otherwise, a
+    // preference would move the VIP from one broken node to another.
+    const isWorse = !isReady && compareSuitability(competing, { ...leader, isReady: true }) > 0;
+    return isWorse ? undefined : competing;
   }
 
   /**

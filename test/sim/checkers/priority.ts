@@ -39,8 +39,8 @@ export class PriorityChecker implements Checker {
 
 /**
  * Whether the node should have taken the VIP from the leader by now. A NotReady leader loses for
- * that reason only if its kube-proxy rules are stale, the other node's aren't, and the change of
- * readiness isn't recent.
+ * that reason only if its kube-proxy rules are stale, the other node is Ready and its rules
+ * aren't stale, and the change of readiness isn't recent.
  */
 function mustPreempt(
   cluster: ClusterState,
@@ -54,13 +54,14 @@ function mustPreempt(
     return last !== undefined && now - Math.max(last, api.listedAt(leader)) < COUNTS_AFTER_MS;
   };
   const isLeaderReady = api.isReady(leader) || isRecent(leader) || !api.hasStaleRules(leader);
-  const isReady = api.isReady(node) && !isRecent(node);
+  const isReady =
+    api.isReady(node) && !isRecent(node) && (isLeaderReady || !api.hasStaleRules(node));
   return (
     cluster.nodes[node]?.isSettled === true &&
     comesBefore(
       row,
-      { id: node, isReady: isReady && (isLeaderReady || !api.hasStaleRules(node)) },
-      { id: leader, isReady: isLeaderReady },
+      { id: node, isReady },
+      { id: leader, isReady: isLeaderReady || !isReady },
       cluster.failback === "rank",
     )
   );
