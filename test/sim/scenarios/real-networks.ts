@@ -124,14 +124,24 @@ const slowColdStart: Scenario = {
     faults.overload(cluster, all, { stallMs: 300, readDelayMs: 150 });
     for (const id of all) cluster.network.firewalled.add(id);
     const open = cluster.fault("partition", "all ports are closed");
-    fixture.run(8_000);
+    // Another node can still take a VIP for a moment, if the slow leader misses its ARP probes. So
+    // this only requires that each VIP has one leader that never loses it.
+    const expectLeadersStay = (): void => {
+      const begin = cluster.now;
+      const before = all.map((id) => fixture.led(id));
+      fixture.run(10_000);
+      const losses = fixture.events.filter((each) => each.kind === "lost");
+      const keeps = (node: number, address: string): boolean =>
+        !losses.some((each) => each.at >= begin && each.node === node && each.address === address);
+      const kept = before.flatMap((led, node) => led.filter((address) => keeps(node, address)));
+      assert.deepEqual(kept.toSorted(), fixture.addresses().toSorted());
+    };
+    fixture.run(10_000);
+    expectLeadersStay();
     cluster.network.firewalled.clear();
     open();
     fixture.expectServed();
-    const losses = fixture.events.flatMap((event) => (event.kind === "lost" ? [event] : []));
-    const byNodeAndVip = Map.groupBy(losses, ({ node, address }) => `${node} ${address}`);
-    const most = Math.max(...byNodeAndVip.values().map(({ length }) => length));
-    assert.ok(most <= 2, `a node loses the same VIP ${most} times`);
+    expectLeadersStay();
   },
 };
 
