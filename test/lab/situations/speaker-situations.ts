@@ -23,6 +23,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
     name: "clean-stop",
     title: "The leader's speaker gets SIGTERM and stays away, and its VIPs move",
     mayCut: "busiest node",
+    findings: ["warning NoSpeaker"],
     cache: "flush",
     async fault(fixture) {
       const leader = await fixture.busiestNode();
