@@ -14,6 +14,7 @@
  */
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import type { Call } from "../../lib/kube/fake/client-fake.ts";
 import {
   bgpSessionStates,
   configurationStates,
@@ -135,7 +136,7 @@ async function assertAnnounces(steps: readonly Step[]): Promise<void> {
   }
   await fixture.finish();
   const [conditions, announcements] = [conditionsIn(cluster), announcementsIn(cluster)];
-  const requests = await fixture.resync(40_000);
+  const requests = (await fixture.resync(40_000)).filter((call) => !repeatsPoolWarning(call));
 
   await fixture.restart();
   await clock.advance(40_000);
@@ -145,6 +146,11 @@ async function assertAnnounces(steps: readonly Step[]): Promise<void> {
   await clock.advance(10_000);
   expect(announcements, "speakers").toEqual(announcementsIn(cluster));
   expect(requests, "requests of a resync").toEqual([]);
+}
+
+/** Speakers repeat a lasting warning about a pool every five minutes, with or without a resync. */
+function repeatsPoolWarning({ verb, plural, name }: Call): boolean {
+  return verb === "patch" && plural === "events" && name?.namespace === NAMESPACE;
 }
 
 function conditionsIn({ api }: Cluster): unknown {

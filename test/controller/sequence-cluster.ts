@@ -5,6 +5,7 @@ import { DelayingClient } from "../../controller/scenarios/delaying-client-fake.
 import { ANNOTATION, CONDITION, NAMESPACE, World } from "../../controller/scenarios/world-fake.ts";
 import { AnnouncedReporter } from "../../controller/status/announced-reporter.ts";
 import { KubeError, type ObjectName, type PatchOptions } from "../../lib/kube/client.ts";
+import type { Call } from "../../lib/kube/fake/client-fake.ts";
 import {
   ipAddressPools,
   type KubeObject,
@@ -131,7 +132,7 @@ export class SequenceCluster {
   }
 
   /** Lets all programs resync. Returns the requests that they send. */
-  async resync(ms: number): Promise<unknown[]> {
+  async resync(ms: number): Promise<Call[]> {
     const { calls } = this.world.client;
     const before = calls.length;
     const resyncs = [...this.#resyncs];
