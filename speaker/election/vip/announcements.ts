@@ -116,14 +116,16 @@ export class Announcements {
       this.#block(vip, address);
       return;
     }
-    this.#blocked.delete(address);
+    // A leader that briefly had no interface for the address has kept its claim, so nothing moved.
+    const hasKeptClaim = this.#blocked.delete(address) && this.#own.get(address) !== undefined;
     const before = this.#answered.get(address);
     const isPending = before?.isPending ?? waitsForDataPlane;
     const allowsAll = vip.interfacesOf(this.#node) === "all";
     this.#answered.set(address, { interfaces, allowsAll, isPending, successor: undefined });
     const leads = { kind: "leads", address, interfaces, waitsForDataPlane: isPending } as const;
     if (before === undefined) {
-      this.#emit({ ...leads, reason, taken: true, previous, sample });
+      const why = hasKeptClaim ? "InterfacesChanged" : reason;
+      this.#emit({ ...leads, reason: why, taken: true, previous, sample });
       return this.send("announce", address);
     }
     const kept = interfaces.filter((each) => before.interfaces.some((old) => isSame(old, each)));

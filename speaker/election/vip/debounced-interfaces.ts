@@ -1,7 +1,7 @@
 /**
- * Debounces this node's interfaces for the election. An interface that loses its link, or its last
- * IPv6 address, counts with its former state for a while, so that a flap moves no VIP. All other
- * changes are published at once.
+ * Debounces this node's interfaces for the election. An interface that loses its link counts with
+ * its former state for a while, so that a flap moves no VIP. All other changes are published at
+ * once.
  */
 
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
@@ -63,11 +63,10 @@ export class DebouncedInterfaces {
   }
 }
 
-/** Whether the interface was usable, and has lost its link, its bridge's uplink, or IPv6. */
+/** Whether the interface was usable, and has lost its link or its bridge's uplink. */
 function isLost(former: NetworkInterface, present: readonly NetworkInterface[]): boolean {
   if (!former.usable) return false;
   const after = present.find(({ index }) => index === former.index);
   if (after?.usable !== true) return true;
-  const hasLostUplink = after.isHostOnly === true && former.isHostOnly !== true;
-  return hasLostUplink || (former.hasIpv6 === true && after.hasIpv6 !== true);
+  return after.isHostOnly === true && former.isHostOnly !== true;
 }

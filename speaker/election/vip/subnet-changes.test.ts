@@ -33,16 +33,17 @@ test.each<[string, PeerInterface[][]]>([
 test.each<[string, PeerInterface[][]]>([
   ["two changes", [[NUMBERED], [UNNUMBERED], [link("br0", "10.1.0.1/24")]]],
   ["a new subnet that it shares with another interface", [[NUMBERED], [SECONDARY]]],
+  ["the start of IPv6", [[NUMBERED], [{ ...NUMBERED, hasIpv6: true }]]],
   ["a link that returns without its address", [[NUMBERED], [], [UNNUMBERED]]],
 ])("the first addresses count after %s", (_, history) => {
   const change = changesOf(...history).of("a");
-  expect(change).toMatchObject({ interfaces: [NUMBERED], hasLostLink: false });
+  expect(change).toMatchObject({ interfaces: [NUMBERED], lostLinks: [] });
 });
 
 test("a bridge without its uplink has lost its link, and not only its addresses", () => {
   const hostOnly = { ...UNNUMBERED, isHostOnly: true };
   const change = changesOf([NUMBERED], [hostOnly]).of("a");
-  expect(change).toMatchObject({ interfaces: [hostOnly], hasLostLink: true });
+  expect(change).toMatchObject({ interfaces: [hostOnly], lostLinks: [NUMBERED] });
 });
 
 test("another node's change extends the wait, also if it undoes an earlier one", () => {

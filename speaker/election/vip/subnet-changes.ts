@@ -17,8 +17,8 @@ export interface SubnetChange {
   readonly originals: ReadonlyMap<string, PeerInterface>;
   /** The node's present interfaces, with the changed ones as they were before. */
   readonly interfaces: readonly PeerInterface[];
-  /** One of the changed interfaces has lost its link. */
-  readonly hasLostLink: boolean;
+  /** The changed interfaces that have lost their links, as they were just before that. */
+  readonly lostLinks: readonly PeerInterface[];
 }
 
 /** Remembers the former subnets of each node until those of all nodes have settled. */
@@ -52,12 +52,12 @@ export class SubnetChanges {
       this.forget(node);
     } else {
       const interfaces = after.map((each) => {
-        const former = present.has(each.name) ? originals.get(each.name) : undefined;
-        // Without any IPv6 address, an interface can't answer NDP, so the present state counts.
-        return former === undefined ? each : { ...former, hasIpv6: each.hasIpv6 };
+        return (present.has(each.name) ? originals.get(each.name) : undefined) ?? each;
       });
-      const hasLostLink = originals.keys().some((name) => !present.has(name));
-      this.#changes.set(node, { originals, interfaces, hasLostLink });
+      const lostLinks = [...(this.of(node)?.lostLinks ?? []), ...linksOf(before).values()].filter(
+        ({ name }) => originals.has(name) && !present.has(name),
+      );
+      this.#changes.set(node, { originals, interfaces, lostLinks });
     }
     if (changed.length === 0) return;
     for (const each of this.#changes.keys()) this.#delay.start(each, now);
@@ -82,8 +82,14 @@ export class SubnetChanges {
   }
 }
 
-/** Whether two interfaces are in the same subnets. An absent one is in none. */
+/**
+ * Whether two interfaces are in the same subnets. Enabling or disabling IPv6 counts as a change of
+ * the link-local subnet. The end of an interface is a change only if it had other addresses,
+ * because the interfaces of pods come and go all the time.
+ */
 function haveSameSubnets(a: PeerInterface, b: PeerInterface | undefined): boolean {
+  if (b === undefined) return a.addresses.length === 0;
   const subnets = new Set(a.addresses.map(networkOf));
-  return subnets.symmetricDifference(new Set(b?.addresses.map(networkOf))).size === 0;
+  const differences = subnets.symmetricDifference(new Set(b.addresses.map(networkOf)));
+  return differences.size === 0 && a.hasIpv6 === b.hasIpv6;
 }

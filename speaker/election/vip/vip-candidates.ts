@@ -185,7 +185,11 @@ export class VipCandidates {
     if (candidate === undefined || info === undefined) return undefined;
     if (info.isStopping || !isAllowed) return undefined;
     const interfaceScore = this.#interfaceScoreOf(node, info);
-    if (interfaceScore === 0) return undefined;
+    // A node that has only just lost its IPv6 addresses stays eligible, so that it keeps its VIPs.
+    // Its score of 0 makes it the last choice for a VIP without a leader.
+    if (interfaceScore === 0 && this.#formerScoreOf({ node, interfaceScore }) === 0) {
+      return undefined;
+    }
     const isReady = this.#context.readiness.countsAsReady(node, role, info);
     const isCordoned = candidate.isCordoned === true && info.ignoresCordon !== true;
     return { ...candidate, interfaceScore, isReady, isCordoned, isLeader: role === "leader" };
@@ -218,16 +222,21 @@ export class VipCandidates {
 
   /**
    * By how much the node's interface score exceeded the leader's before the recent changes of their
-   * subnets. Infinite if the leader has lost a link, because it may no longer reach the clients.
+   * subnets. Infinite if the leader has lost its link to the VIP's subnet, because it may no longer
+   * reach the clients.
    */
   #formerAdvantage(priority: Priority, leader: Priority): number {
-    const { subnetChanges } = this.#context;
-    if (subnetChanges.of(leader.node)?.hasLostLink === true) return Infinity;
-    const formerScoreOf = ({ node, interfaceScore }: Priority): number => {
-      const change = subnetChanges.of(node);
-      return change === undefined ? interfaceScore : this.#interfaceScoreOf(node, change);
-    };
-    return formerScoreOf(priority) - formerScoreOf(leader);
+    const interfaces = this.#context.subnetChanges.of(leader.node)?.lostLinks;
+    const lostScore =
+      interfaces === undefined ? 0 : this.#interfaceScoreOf(leader.node, { interfaces });
+    if (lostScore >= INTERFACE_SCORES.inSubnet) return Infinity;
+    return this.#formerScoreOf(priority) - this.#formerScoreOf(leader);
+  }
+
+  /** The node's interface score before the recent changes of its subnets. */
+  #formerScoreOf({ node, interfaceScore }: Pick<Priority, "node" | "interfaceScore">): number {
+    const change = this.#context.subnetChanges.of(node);
+    return change === undefined ? interfaceScore : this.#interfaceScoreOf(node, change);
   }
 
   /** How well the node's interfaces reach the VIP's network. 0 if none of them can announce it. */

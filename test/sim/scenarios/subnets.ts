@@ -1,6 +1,7 @@
 /** Scenarios in which nodes lose and gain addresses, while their interfaces still carry traffic. */
 
 import { strict as assert } from "node:assert";
+import { isIpv6 } from "../../../lib/net/ip-address.ts";
 import { NEW_VIP_MS } from "../../../speaker/election/timing.ts";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
@@ -73,31 +74,102 @@ const briefLoss: Scenario = {
   },
 };
 
-const dualStack = [
-  { what: "its global IPv6 address for 3 s", ms: 3_000, keepsLinkLocal: true },
-  { what: "all IPv6 addresses for a moment", ms: 500, keepsLinkLocal: false },
-].map(({ what, ms, keepsLinkLocal }): Scenario => ({
-  name: `no dual-stack VIP moves if its leader lacks ${what}`,
+/** The IPv6 addresses of a node: one in the VIPs' subnet, only a link-local one, or none at all. */
+type Ipv6 = "global" | "linkLocal" | "none";
+
+function setIpv6({ cluster }: Fixture, node: NodeId, ipv6: Ipv6): void {
+  cluster.node(node).changeInterfaces((each) => {
+    each.hasGlobalIpv6 = ipv6 === "global";
+    each.carriesIpv6 = ipv6 !== "none";
+  }, cluster.now);
+}
+
+/** Starts three nodes with six dual-stack Services and six that have only IPv6, for over a minute. */
+function withIpv6([seed, elector]: Parameters<Scenario["run"]>, ipv6: Ipv6): Fixture {
+  const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector });
+  const { cluster } = fixture;
+  for (const { id } of cluster.nodes) setIpv6(fixture, id, ipv6);
+  for (let index = 0; index < 12; index++) {
+    const rows = groupRows(index, fixture.everyone(), true);
+    const wanted = index < 6 ? rows : rows.filter(({ address }) => isIpv6(address));
+    for (const row of wanted) cluster.api.upsert(row, cluster.now);
+  }
+  fixture.run(NEW_VIP_MS + 2_000);
+  return fixture;
+}
+
+const IPV6_LOSSES: readonly { what: string; from: Ipv6; to: Ipv6 }[] = [
+  { what: "its global IPv6 address", from: "global", to: "linkLocal" },
+  { what: "all IPv6 addresses", from: "global", to: "none" },
+  { what: "its only, link-local IPv6 address", from: "linkLocal", to: "none" },
+];
+
+const briefIpv6Losses = IPV6_LOSSES.map(({ what, from, to }): Scenario => ({
+  name: `no VIP moves if its leader lacks ${what} for 12 s`,
+  run(...run) {
+    const fixture = withIpv6(run, from);
+    const [leader, begin] = [fixture.anyLeader(), fixture.cluster.now];
+    const end = fixture.cluster.fault("rows", "the leader lacks IPv6 addresses");
+    setIpv6(fixture, leader, to);
+    fixture.run(12_000);
+    setIpv6(fixture, leader, from);
+    end();
+    fixture.expectServed(500, 20_000);
+    fixture.expectNoMoves(begin);
+    const reasons = fixture.events.flatMap((event) => {
+      return event.kind === "leads" && event.at >= begin ? [event.reason] : [];
+    });
+    assert.ok(
+      reasons.every((reason) => reason === "InterfacesChanged"),
+      "no failover is counted",
+    );
+  },
+}));
+
+const ipv6OneByOne: Scenario = {
+  name: "no dual-stack VIP moves if IPv6 is enabled on the nodes 5 s apart",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector });
     const { cluster } = fixture;
-    const setIpv6 = (node: NodeId, isOn: boolean): void => {
-      cluster.node(node).changeInterfaces((each) => {
-        each.hasGlobalIpv6 = isOn;
-        each.carriesIpv6 = isOn || keepsLinkLocal;
-      }, cluster.now);
-    };
-    for (const { id } of cluster.nodes) setIpv6(id, true);
-    for (const row of groupRows(0, fixture.everyone(), true)) cluster.api.upsert(row, cluster.now);
+    const end = cluster.fault("rows", "the nodes lack IPv6");
+    for (const { id } of cluster.nodes) setIpv6(fixture, id, "none");
+    for (let index = 0; index < 6; index++) {
+      const rows = groupRows(index, fixture.everyone(), true);
+      for (const row of rows) cluster.api.upsert(row, cluster.now);
+    }
     fixture.run(NEW_VIP_MS + 2_000);
-    const [leader, begin] = [fixture.anyLeader(), cluster.now];
-    setIpv6(leader, false);
-    fixture.run(ms);
-    setIpv6(leader, true);
+    const begin = cluster.now;
+    for (const { id } of cluster.nodes) {
+      setIpv6(fixture, id, "global");
+      fixture.run(5_000);
+    }
+    end();
+    fixture.expectServed(0, 20_000);
+    assert.deepEqual(
+      fixture.movesSince(begin).filter(({ from }) => from !== undefined),
+      [],
+    );
+  },
+};
+
+const unrelatedLink: Scenario = {
+  name: "no VIP moves if its leader briefly lacks its address after losing an unrelated link",
+  run(...run) {
+    const fixture = withIpv6(run, "global");
+    const { cluster } = fixture;
+    const leader = fixture.anyLeader();
+    cluster.node(leader).setCarrier(true, cluster.now, SECOND.interface);
+    fixture.run(20_000);
+    const begin = cluster.now;
+    cluster.node(leader).setCarrier(false, cluster.now, SECOND.interface);
+    fixture.run(2_000);
+    setIpv6(fixture, leader, "linkLocal");
+    fixture.run(3_000);
+    setIpv6(fixture, leader, "global");
     fixture.expectServed(0, 20_000);
     fixture.expectNoMoves(begin);
   },
-}));
+};
 
 const oneByOne = [true, false].map((gain): Scenario => ({
   name: `no VIP moves if nodes ${gain ? "get" : "lose"} addresses in the VIPs' subnet 8 s apart`,
@@ -232,7 +304,9 @@ const rebootIntoSubnet: Scenario = {
 /** The scenarios in which nodes enter or leave the subnet of the VIPs. */
 export const subnetScenarios: readonly Scenario[] = [
   briefLoss,
-  ...dualStack,
+  ...briefIpv6Losses,
+  ipv6OneByOne,
+  unrelatedLink,
   ...oneByOne,
   preferredOutside,
   silentLeader,
