@@ -10,6 +10,7 @@
  * - `--mutants`: runs elections with a deliberate defect. A checker must detect each one.
  * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of
  *   docs/contributing/leadership-simulation.md.
+ * - `--timelines`: prints the runs behind the diagrams of docs/contributing/leadership.md.
  *
  * `--verbose` prints more, `--elector NAME` runs another implementation of the election, and
  * `--threads N` runs this number of seeds at a time.
@@ -36,6 +37,7 @@ import {
   type SeedDone,
   type SeedJob,
 } from "./threads.ts";
+import { printTimelines } from "./timelines.ts";
 
 const { values } = parseArgs({
   options: {
@@ -48,6 +50,7 @@ const { values } = parseArgs({
     rules: { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
     figures: { type: "boolean", default: false },
+    timelines: { type: "boolean", default: false },
     elector: { type: "string", default: "election" },
     threads: { type: "string", default: String(Math.min(4, availableParallelism())) },
     verbose: { type: "boolean", default: false },
@@ -71,6 +74,10 @@ async function run(): Promise<boolean> {
   if (values.rules) return runRules();
   if (values.mutants) return runMutants();
   if (values.scenarios) return runScenarios();
+  if (values.timelines) {
+    printTimelines(printLine);
+    return true;
+  }
   if (!values.figures) return runAllSeeds();
   printFigures({ nodes: (values.nodes ?? FIGURE_SIZES).split(",").map(number), only: values.only });
   return true;
