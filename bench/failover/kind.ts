@@ -76,7 +76,7 @@ try {
   }
   if (isWanted("deployment")) {
     await deleteTraefik();
-    // As in Traefik's chart, the policy is Cluster. So Traefik's own pod needs a mark too.
+    // As in Traefik's chart, the policy is Cluster. So Traefik's pod must become not ready too.
     await installIngress(lab, { replicas: lab.nodes.length, externalTrafficPolicy: "Cluster" });
     const runs = { count: wantedRuns(5), goal: ROLES.plain.goal };
     const title = `Herald, ${ROLES.plain.title}, Traefik as a Deployment`;
