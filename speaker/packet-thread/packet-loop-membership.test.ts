@@ -189,7 +189,7 @@ function slice(upsert: readonly AddressRow[], isLast = false): void {
 
 const dropped = (): Readonly<Record<string, number>> => counters.collect().dropped;
 
-describe("loop with membership", () => {
+describe("the loop with other speakers", () => {
   test("an iteration handles peers, then timeouts, then ARP, then the table", () => {
     conclude(led);
     sentFrames();
