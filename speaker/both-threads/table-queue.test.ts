@@ -1,46 +1,46 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { AddressRow } from "../../lib/placement/address-table.ts";
-import { MAX_ROWS_PER_SLICE, MAX_SLICES_IN_FLIGHT, TableQueue } from "./table-queue.ts";
+import { MAX_ROWS_PER_BATCH, MAX_BATCHES_IN_FLIGHT, TableQueue } from "./table-queue.ts";
 
 function row(address: string, score = 0): AddressRow {
   return { address, group: address, candidates: [{ node: "node1", score }] };
 }
 
 describe("table queue", () => {
-  test("a change is one slice", () => {
+  test("a change is one batch", () => {
     const queue = new TableQueue();
     queue.push({ kind: "table", upsert: [row("a")], remove: [] });
-    expect(queue.nextSlice()).toEqual({
-      kind: "slice",
+    expect(queue.nextBatch()).toEqual({
+      kind: "batch",
       upsert: [row("a")],
       remove: [],
       isLast: true,
     });
-    expect(queue.nextSlice()).toBeUndefined();
+    expect(queue.nextBatch()).toBeUndefined();
   });
 
-  test("an empty table is a slice too", () => {
+  test("an empty table is a batch too", () => {
     const queue = new TableQueue();
     queue.push({ kind: "table", upsert: [], remove: [] });
-    expect(queue.nextSlice()).toMatchObject({ upsert: [], remove: [], isLast: true });
+    expect(queue.nextBatch()).toMatchObject({ upsert: [], remove: [], isLast: true });
   });
 
   test("changes merge while the thread is behind, and one row per address waits", () => {
     const queue = new TableQueue();
     for (let score = 1; score <= 1000; score++) {
       queue.push({ kind: "table", upsert: [row(`${score % 10}`, score)], remove: [] });
-      queue.nextSlice();
+      queue.nextBatch();
     }
-    for (let count = 0; count < MAX_SLICES_IN_FLIGHT; count++) queue.acknowledge();
-    const slice = queue.nextSlice();
-    expect(slice?.upsert.map(({ candidates }) => candidates[0]?.score)).toEqual([
+    for (let count = 0; count < MAX_BATCHES_IN_FLIGHT; count++) queue.acknowledge();
+    const batch = queue.nextBatch();
+    expect(batch?.upsert.map(({ candidates }) => candidates[0]?.score)).toEqual([
       991, 992, 993, 994, 995, 996, 997, 998, 999, 1000,
     ]);
-    expect(slice?.isLast).toBe(true);
+    expect(batch?.isLast).toBe(true);
   });
 
-  test("the thread ends up with the whole table, in small slices, at any pace", () => {
+  test("the thread ends up with the whole table, in small batches, at any pace", () => {
     const address = fc.integer({ min: 0, max: 400 }).map(String);
     const change = fc.record({
       upsert: fc.uniqueArray(address, { maxLength: 300 }),
@@ -55,16 +55,16 @@ describe("table queue", () => {
         let isComplete = false;
         const receive = (count: number): void => {
           for (let index = 0; index < count; index++) {
-            const slice = queue.nextSlice();
-            if (slice === undefined) return;
-            expect(slice.upsert.length + slice.remove.length).toBeLessThanOrEqual(
-              MAX_ROWS_PER_SLICE,
+            const batch = queue.nextBatch();
+            if (batch === undefined) return;
+            expect(batch.upsert.length + batch.remove.length).toBeLessThanOrEqual(
+              MAX_ROWS_PER_BATCH,
             );
-            for (const gone of slice.remove) thread.delete(gone);
-            for (const { address: key, candidates } of slice.upsert) {
+            for (const gone of batch.remove) thread.delete(gone);
+            for (const { address: key, candidates } of batch.upsert) {
               thread.set(key, candidates[0]?.score ?? 0);
             }
-            isComplete = slice.isLast;
+            isComplete = batch.isLast;
             queue.acknowledge();
           }
         };

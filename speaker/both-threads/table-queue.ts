@@ -1,7 +1,7 @@
 /**
  * Sends the address table (the VIPs and their candidates) from the main thread to the packet
- * thread, in batches (_slices_) that are small enough to read between two packets. If the packet
- * thread is behind, changes are merged, so the queue has at most one row per address.
+ * thread, in batches that are small enough to read between two packets. If the packet thread
+ * is behind, changes are merged, so the queue has at most one row per address.
  */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
@@ -13,24 +13,24 @@ type TableChange = Extract<ToPacketThread, { readonly kind: "table" }>;
  * One message with a batch of changes of the address table. After one with `isLast`, the packet
  * thread has all changes so far.
  */
-export interface TableSlice extends Omit<TableChange, "kind"> {
-  readonly kind: "slice";
+export interface TableBatch extends Omit<TableChange, "kind"> {
+  readonly kind: "batch";
   readonly isLast: boolean;
 }
 
 /** A message to the packet thread. Changes of the address table travel in batches. */
-export type PacketThreadMessage = TableSlice | Exclude<ToPacketThread, { readonly kind: "table" }>;
+export type PacketThreadMessage = TableBatch | Exclude<ToPacketThread, { readonly kind: "table" }>;
 
 /**
  * The most rows in one batch. The packet thread reads that many in well under a millisecond, so
  * that a large address table doesn't delay ARP replies.
  */
-export const MAX_ROWS_PER_SLICE = 128;
+export const MAX_ROWS_PER_BATCH = 128;
 /**
  * The most batches that may be sent but not yet read. Further changes wait in the queue, where they
  * can be merged, instead of piling up in the port.
  */
-export const MAX_SLICES_IN_FLIGHT = 8;
+export const MAX_BATCHES_IN_FLIGHT = 8;
 
 /** The changes of the address table that the main thread hasn't sent to the packet thread yet. */
 export class TableQueue {
@@ -51,19 +51,19 @@ export class TableQueue {
   }
 
   /** The next batch to send, if there is one and the thread isn't too far behind. */
-  nextSlice(): TableSlice | undefined {
-    if (this.#inFlight >= MAX_SLICES_IN_FLIGHT || !this.#hasUnsent) return undefined;
+  nextBatch(): TableBatch | undefined {
+    if (this.#inFlight >= MAX_BATCHES_IN_FLIGHT || !this.#hasUnsent) return undefined;
     const upsert: AddressRow[] = [];
     const remove: string[] = [];
     for (const [address, row] of this.#waiting) {
-      if (upsert.length + remove.length >= MAX_ROWS_PER_SLICE) break;
+      if (upsert.length + remove.length >= MAX_ROWS_PER_BATCH) break;
       this.#waiting.delete(address);
       if (row === undefined) remove.push(address);
       else upsert.push(row);
     }
     this.#inFlight += 1;
     this.#hasUnsent = this.#waiting.size > 0;
-    return { kind: "slice", upsert, remove, isLast: !this.#hasUnsent };
+    return { kind: "batch", upsert, remove, isLast: !this.#hasUnsent };
   }
 
   /** Records that the packet thread has read a batch, so that another one may be sent. */

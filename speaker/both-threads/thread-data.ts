@@ -20,6 +20,6 @@ export interface PacketThreadData {
 
 /**
  * What the packet thread sends to the main thread: its messages, and an acknowledgment for each
- * slice (part) of the address table that it has read.
+ * batch of changes of the address table that it has read.
  */
-export type PacketThreadOutput = FromPacketThread | { readonly kind: "sliceRead" };
+export type PacketThreadOutput = FromPacketThread | { readonly kind: "batchRead" };

@@ -102,7 +102,7 @@ class PacketThread implements PacketThreadHandle {
   send(message: ToPacketThread): void {
     if (message.kind === "table") {
       this.#queue.push(message);
-      this.#postSlices();
+      this.#postBatches();
     } else {
       this.#post(message);
     }
@@ -130,20 +130,20 @@ class PacketThread implements PacketThreadHandle {
     if (fd !== undefined) wake(fd);
   }
 
-  #postSlices(): void {
+  #postBatches(): void {
     for (
-      let slice = this.#queue.nextSlice();
-      slice !== undefined;
-      slice = this.#queue.nextSlice()
+      let batch = this.#queue.nextBatch();
+      batch !== undefined;
+      batch = this.#queue.nextBatch()
     ) {
-      this.#post(slice);
+      this.#post(batch);
     }
   }
 
   #receive(output: PacketThreadOutput): void {
-    if (output.kind === "sliceRead") {
+    if (output.kind === "batchRead") {
       this.#queue.acknowledge();
-      if (!this.#isStopping) this.#postSlices();
+      if (!this.#isStopping) this.#postBatches();
     } else {
       this.#options.onMessage(output);
     }

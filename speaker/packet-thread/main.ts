@@ -72,7 +72,7 @@ const loop = new PacketLoop(
     // Only the main thread has the other end of the port, so every message has this type.
     receive: () => receiveMessageOnPort(data.inbox)?.message as PacketThreadMessage | undefined,
     post,
-    sliceRead: () => post({ kind: "sliceRead" }),
+    batchRead: () => post({ kind: "batchRead" }),
     beat: () => heartbeat.beat(),
     trimHeap,
     counters,

@@ -102,7 +102,7 @@ class LoopWithHost {
         openHostCheckSocket: open,
         receive: () => this.#messages.shift(),
         post: () => {},
-        sliceRead: () => {},
+        batchRead: () => {},
         beat: () => {},
         trimHeap: () => {},
         counters: new PacketCounters(),

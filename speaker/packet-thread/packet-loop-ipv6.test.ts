@@ -52,7 +52,7 @@ let posted: FromPacketThread[];
 
 function start(link: Link): PacketLoop {
   interfaces = new FakeInterfaceMonitor([link]);
-  messages.push({ kind: "slice", upsert: [row], remove: [], isLast: false });
+  messages.push({ kind: "batch", upsert: [row], remove: [], isLast: false });
   return new PacketLoop(
     { exclude: [], nodeAddress: "192.0.2.1" },
     {
@@ -70,7 +70,7 @@ function start(link: Link): PacketLoop {
       openHostCheckSocket: () => network.open(),
       receive: () => messages.shift(),
       post: (message) => posted.push(message),
-      sliceRead: () => {},
+      batchRead: () => {},
       beat: () => {},
       trimHeap: () => {},
       counters: new PacketCounters(),
@@ -234,7 +234,7 @@ test("removing a row withdraws its address", () => {
   const loop = start(eth0);
   runIterations(loop, 10);
   received();
-  messages.push({ kind: "slice", upsert: [], remove: [VIP], isLast: false });
+  messages.push({ kind: "batch", upsert: [], remove: [VIP], isLast: false });
   runIterations(loop, 2);
   sendRequest();
   runIterations(loop, 5);

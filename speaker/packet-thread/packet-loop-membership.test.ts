@@ -125,7 +125,7 @@ beforeEach(() => {
         posted.push(message);
         story.push(`reported ${message.kind}`);
       },
-      sliceRead: () => {},
+      batchRead: () => {},
       beat: () => {},
       trimHeap: () => {},
       counters,
@@ -183,8 +183,8 @@ function sentFrames(): string[] {
   });
 }
 
-function slice(upsert: readonly AddressRow[], isLast = false): void {
-  messages.push({ kind: "slice", upsert, remove: [], isLast });
+function batch(upsert: readonly AddressRow[], isLast = false): void {
+  messages.push({ kind: "batch", upsert, remove: [], isLast });
 }
 
 const dropped = (): Readonly<Record<string, number>> => counters.collect().dropped;
@@ -243,9 +243,9 @@ describe("the loop with other speakers", () => {
   });
 
   test("reports the first complete table once, to the elector before the main thread", () => {
-    slice([row]);
-    slice([], true);
-    slice([], true);
+    batch([row]);
+    batch([], true);
+    batch([], true);
     loop.runIteration();
     expect(story).toEqual(["row", "ready", "reported tableApplied", "reported tableApplied"]);
   });

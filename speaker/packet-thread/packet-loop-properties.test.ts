@@ -93,7 +93,7 @@ class LoopFixture {
         openHostCheckSocket: () => this.#network.open(),
         receive: () => undefined,
         post: () => {},
-        sliceRead: () => {},
+        batchRead: () => {},
         beat: () => {},
         trimHeap: () => {},
         counters: new PacketCounters(),

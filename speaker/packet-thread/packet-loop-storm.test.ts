@@ -56,7 +56,7 @@ function startInStorm(frame: Uint8Array): Set<string> {
   const messages: PacketThreadMessage[] = [
     { kind: "peers", peers: [] },
     { kind: "synced", isSynced: true },
-    { kind: "slice", upsert: ROWS, remove: [], isLast: true },
+    { kind: "batch", upsert: ROWS, remove: [], isLast: true },
   ];
   const options = { node: "node1", bootUnixMs: 1, keys: [], profile: PROFILES.default };
   const loop = new PacketLoop(
@@ -74,7 +74,7 @@ function startInStorm(frame: Uint8Array): Set<string> {
         if (message.kind === "leads") led.add(message.address);
         if (message.kind === "lost") led.delete(message.address);
       },
-      sliceRead: () => {},
+      batchRead: () => {},
       beat: () => {},
       trimHeap: () => {},
       counters: new PacketCounters(),

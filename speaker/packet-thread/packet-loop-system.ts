@@ -75,11 +75,8 @@ export interface PacketLoopSystem {
   receive(): PacketThreadMessage | undefined;
   /** Sends a message to the main thread. */
   post(message: FromPacketThread): void;
-  /**
-   * Tells the main thread that a slice of the address table, which is a batch of changed rows, has
-   * been applied, so that it can send another.
-   */
-  sliceRead(): void;
+  /** Tells the main thread that a batch of the address table was applied, so it may send more. */
+  batchRead(): void;
   /** Shows the liveness probe that the thread isn't stuck. The loop calls it in each iteration. */
   beat(): void;
   /** Returns free memory to the kernel after a burst of work. Can take milliseconds. */

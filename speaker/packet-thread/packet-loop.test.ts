@@ -55,7 +55,7 @@ let interfaces: FakeInterfaceMonitor;
 let poller: FakePoller;
 let messages: PacketThreadMessage[];
 let posted: FromPacketThread[];
-let slicesTaken: number;
+let batchesTaken: number;
 let beats: number;
 let trims: number;
 
@@ -83,8 +83,8 @@ function start(): PacketLoop {
       openHostCheckSocket: () => network.open(),
       receive: () => messages.shift(),
       post: (message) => posted.push(message),
-      sliceRead: () => {
-        slicesTaken += 1;
+      batchRead: () => {
+        batchesTaken += 1;
       },
       beat: () => {
         beats += 1;
@@ -109,7 +109,7 @@ beforeEach(() => {
   interfaces = new FakeInterfaceMonitor([eth0]);
   messages = [];
   posted = [];
-  slicesTaken = 0;
+  batchesTaken = 0;
   beats = 0;
   trims = 0;
   poller = new FakePoller({
@@ -124,12 +124,12 @@ beforeEach(() => {
   });
 });
 
-function slice(
+function batch(
   upsert: readonly AddressRow[],
   remove: readonly string[] = [],
   isLast = false,
 ): void {
-  messages.push({ kind: "slice", upsert, remove, isLast });
+  messages.push({ kind: "batch", upsert, remove, isLast });
 }
 
 function runIterations(loop: PacketLoop, count = 3): void {
@@ -179,7 +179,7 @@ function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters
 
 describe("loop", () => {
   test("reports its interfaces first, and reads a table that was queued before its start", () => {
-    slice([row("192.0.2.80")], [], true);
+    batch([row("192.0.2.80")], [], true);
     const loop = start();
     loop.runIteration();
     expect(kinds()).toEqual(["started", "leads", "tableApplied"]);
@@ -189,7 +189,7 @@ describe("loop", () => {
       sinceUnixMs: 1_700_000_000_000,
       interfaces: [{ name: "eth0" }],
     });
-    expect(slicesTaken).toBe(1);
+    expect(batchesTaken).toBe(1);
     expect(received()).toHaveLength(1);
   });
 
@@ -198,7 +198,7 @@ describe("loop", () => {
     runIterations(loop);
     expect(poller.waits).toEqual([0, MAX_WAIT_MS, MAX_WAIT_MS]);
     expect(beats).toBe(3);
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     runIterations(loop, 1);
     now += 30;
     runIterations(loop, 1);
@@ -207,7 +207,7 @@ describe("loop", () => {
 
   test("frees memory once after each burst of changes, when it is idle", () => {
     const loop = start();
-    slice([row("192.0.2.80")], [], true);
+    batch([row("192.0.2.80")], [], true);
     runIterations(loop, 2);
     now += TRIM_AFTER_MS - 1000;
     runIterations(loop, 1);
@@ -215,7 +215,7 @@ describe("loop", () => {
     now += 2000;
     runIterations(loop, 5);
     expect(trims).toBe(1);
-    slice([row("192.0.2.81")], [], true);
+    batch([row("192.0.2.81")], [], true);
     now += TRIM_AFTER_MS;
     runIterations(loop, 1);
     expect(trims).toBe(1);
@@ -225,7 +225,7 @@ describe("loop", () => {
   });
 
   test("answers for what it leads and counts", () => {
-    slice([row("192.0.2.80"), row("192.0.2.81", { candidates: [{ node: "node2", score: 0 }] })]);
+    batch([row("192.0.2.80"), row("192.0.2.81", { candidates: [{ node: "node2", score: 0 }] })]);
     const loop = start();
     runIterations(loop, 1);
     for (const address of ["192.0.2.80", "192.0.2.81", "192.0.2.80"]) sendRequest(address);
@@ -238,8 +238,8 @@ describe("loop", () => {
   });
 
   test("packets come between the rows of a long table", () => {
-    slice([row("192.0.2.80")]);
-    slice(
+    batch([row("192.0.2.80")]);
+    batch(
       Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)),
       [],
       true,
@@ -266,10 +266,10 @@ describe("loop", () => {
   });
 
   test("floods of frames or netlink events don't starve the table, heartbeat, or ARP", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 1);
-    slice(
+    batch(
       Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)),
       [],
       true,
@@ -289,7 +289,7 @@ describe("loop", () => {
   });
 
   test("reopens a socket if its device is gone without a netlink event", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 10);
     received();
@@ -310,7 +310,7 @@ describe("loop", () => {
   test("an excluded interface has no socket, and an address that wants it is blocked", () => {
     interfaces = new FakeInterfaceMonitor([eth0, { ...eth0, index: 3, name: "docker0" }]);
     const candidates = [{ node: "node1", score: 0, interfaces: ["docker0"] }];
-    slice([row("192.0.2.80", { candidates })]);
+    batch([row("192.0.2.80", { candidates })]);
     const loop = start();
     loop.runIteration();
     expect([...opened.keys()]).toEqual([2]);
@@ -318,7 +318,7 @@ describe("loop", () => {
   });
 
   test("addresses leave with their interface, and are announced when it returns", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 1);
     received();
@@ -338,7 +338,7 @@ describe("loop", () => {
   });
 
   test("a new MAC is announced", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 3);
     received();
@@ -369,7 +369,7 @@ describe("loop", () => {
   });
 
   test("a send that fails because the link went down is counted, not fatal", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 1);
     const socket = opened.get(2);
@@ -384,7 +384,7 @@ describe("loop", () => {
   });
 
   test("a send that the OS refuses is counted, and warned of once", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 1);
     const socket = opened.get(2);
@@ -402,7 +402,7 @@ describe("loop", () => {
   });
 
   test("an invalid descriptor is a bug, and ends the thread", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 1);
     opened.get(2)?.close();
@@ -410,10 +410,10 @@ describe("loop", () => {
   });
 
   test("removing a row withdraws its address and deletes its counters", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     const loop = start();
     runIterations(loop, 1);
-    slice([], ["192.0.2.80"], true);
+    batch([], ["192.0.2.80"], true);
     runIterations(loop, 1);
     expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: "192.0.2.80", reason: "Removed" },
@@ -423,7 +423,7 @@ describe("loop", () => {
   });
 
   test("gives up everything when it must stop", () => {
-    slice([row("192.0.2.80")]);
+    batch([row("192.0.2.80")]);
     messages.push({ kind: "stop", handsOver: true });
     const loop = start();
     expect(loop.runIteration()).toBe(false);

@@ -9,7 +9,7 @@
  */
 
 import { STOP_STEPS_MS } from "../both-threads/stop-times.ts";
-import type { PacketThreadMessage, TableSlice } from "../both-threads/table-queue.ts";
+import type { PacketThreadMessage, TableBatch } from "../both-threads/table-queue.ts";
 import { ElectionClock } from "../election/election-clock.ts";
 import type { ElectionInput, ElectionOutput, Elector } from "../election/election-protocol.ts";
 import { MessageBacklog } from "../election/message-backlog.ts";
@@ -56,8 +56,8 @@ const MAX_CHAIN_LENGTH = 100;
 const REPORT_OVERLOAD_MS = 10_000;
 
 /** A batch of changes of the address table, and how many of them have been applied. */
-interface SliceCursor {
-  readonly slice: TableSlice;
+interface BatchCursor {
+  readonly batch: TableBatch;
   position: number;
 }
 
@@ -76,7 +76,7 @@ export class PacketLoop {
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
   /** The batch of changes of the address table that is partly applied, if there is one. */
-  #slice: SliceCursor | undefined;
+  #batch: BatchCursor | undefined;
   /** Whether the first complete address table has been passed to the election. */
   #isReady = false;
   /**
@@ -221,7 +221,7 @@ export class PacketLoop {
   }
 
   #waitMs(now: Instant): number {
-    if (this.#slice !== undefined || this.#mayHaveMessages) return 0;
+    if (this.#batch !== undefined || this.#mayHaveMessages) return 0;
     const deadlines = this.#parts.map((part) => part.nextTimeout() ?? Infinity);
     const next = Math.min(...deadlines, this.#stopBy ?? Infinity);
     const untilNextMs = Math.max(
@@ -272,11 +272,11 @@ export class PacketLoop {
       wake.drain();
       this.#mayHaveMessages = true;
     }
-    if (this.#slice === undefined && !this.#mayHaveMessages) return;
+    if (this.#batch === undefined && !this.#mayHaveMessages) return;
     const end = clock.now() + TABLE_BUDGET_MS;
     do {
-      if (this.#slice !== undefined) {
-        this.#applyNextRow(this.#slice);
+      if (this.#batch !== undefined) {
+        this.#applyNextRow(this.#batch);
         continue;
       }
       const message = this.#system.receive();
@@ -290,8 +290,8 @@ export class PacketLoop {
 
   #applyMessage(message: PacketThreadMessage): void {
     switch (message.kind) {
-      case "slice":
-        this.#slice = { slice: message, position: 0 };
+      case "batch":
+        this.#batch = { batch: message, position: 0 };
         return;
       case "peers":
       case "synced":
@@ -319,8 +319,8 @@ export class PacketLoop {
     }
   }
 
-  #applyNextRow(current: SliceCursor): void {
-    const { upsert, remove, isLast } = current.slice;
+  #applyNextRow(current: BatchCursor): void {
+    const { upsert, remove, isLast } = current.batch;
     const at = current.position;
     current.position += 1;
     const removed = remove[at];
@@ -334,8 +334,8 @@ export class PacketLoop {
       this.#runElection([{ kind: "row", row }]);
     }
     if (current.position < remove.length + upsert.length) return;
-    this.#slice = undefined;
-    this.#system.sliceRead();
+    this.#batch = undefined;
+    this.#system.batchRead();
     if (!isLast) return;
     if (!this.#isReady) this.#runElection([{ kind: "ready" }]);
     this.#isReady = true;

@@ -52,7 +52,7 @@ class Speaker {
           openHostCheckSocket,
           receive: () => undefined,
           post: () => {},
-          sliceRead: () => {},
+          batchRead: () => {},
           beat: () => {},
           trimHeap: () => {},
           counters: new PacketCounters(),

@@ -164,7 +164,7 @@ export class SpeakerProcess {
       kernelAnswersForAllInterfaces: () => host.kernelAnswers(),
       receive: () => this.#messages.items.shift(),
       post: (message) => host.post(message),
-      sliceRead: () => {},
+      batchRead: () => {},
       beat: () => {},
       trimHeap: () => {},
       counters: new PacketCounters(),

@@ -1,4 +1,4 @@
-/** The runs from which the sequence diagrams in docs/contributing/leadership.md take their times. */
+/** The runs from which the diagrams in docs/contributing/leadership.md take their times. */
 
 import { NEW_VIP_MS } from "../../speaker/election/timing.ts";
 import { describeEvent, type NodeId, nodeName } from "./events.ts";

@@ -6,10 +6,10 @@ import { isNotFound } from "../../../lib/kube/client.ts";
 import { namespacedNameOf, serviceL2Statuses } from "../../../lib/kube/objects.ts";
 import { WorkQueue } from "../../../lib/kube/work-queue.ts";
 import { isSimilarShare, connectedShareOf } from "../../../lib/status/connection-counts.ts";
-import type { ClusterView, LeaderStatus } from "./cluster-view.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { isFailure, type ServiceOutcome, type TestStatus } from "./service-outcome.ts";
 import { TESTS_PER_BATCH } from "./test-schedule.ts";
+import type { TesterView, LeaderStatus } from "./tester-view.ts";
 
 /**
  * Flap damping: how many tests in a row must find a different failure before it replaces the one
@@ -23,14 +23,14 @@ const OPTIONAL = ["address", "mac", "node", "closedPorts", "skippedPorts", "conn
 /** Keeps the latest result of each Service until it's written, and retries with a backoff. */
 export class ResultWriter {
   readonly #options: ConnectionTesterOptions;
-  readonly #cluster: ClusterView;
+  readonly #cluster: TesterView;
   readonly #queue: WorkQueue;
   /** By Service: the leader's status with a result that the API server doesn't have yet. */
   readonly #pending = new Map<string, LeaderStatus>();
   /** By Service: how many results in a row flap damping has dropped. */
   readonly #dropped = new Map<string, number>();
 
-  constructor(options: ConnectionTesterOptions, cluster: ClusterView) {
+  constructor(options: ConnectionTesterOptions, cluster: TesterView) {
     this.#options = options;
     this.#cluster = cluster;
     this.#queue = new WorkQueue({ ...options, name: "connectionTests", baseBackoffMs: 500 });

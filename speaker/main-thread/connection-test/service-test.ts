@@ -4,12 +4,12 @@
  */
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { sleep } from "../../../lib/runtime/clock.ts";
-import type { ClusterView, LeaderStatus } from "./cluster-view.ts";
 import { MAX_ATTEMPTS, type TestOutcome } from "./connection-test.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { runTest } from "./run-test.ts";
 import type { PortOutcome, ServiceOutcome } from "./service-outcome.ts";
 import { combineAddresses, isResultFinal, portsToTest, combinePorts } from "./service-outcome.ts";
+import type { TesterView, LeaderStatus } from "./tester-view.ts";
 
 /**
  * The delay before a port is tested again to confirm an unexpected result. The first result can be
@@ -28,7 +28,7 @@ const ATTEMPTS_PER_POD = 4;
 
 /** The inputs of one connection test of one Service. */
 export interface ServiceTest extends ConnectionTesterOptions {
-  readonly cluster: ClusterView;
+  readonly cluster: TesterView;
   /** "namespace/name" of the Service. */
   readonly service: string;
   /** The leader's ServiceL2Status when the test starts. It has the previous result. */

@@ -17,9 +17,9 @@
  */
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { Deadlines } from "../../state-machine/deadlines.ts";
-import type { ClusterView } from "./cluster-view.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { portsToTest } from "./service-outcome.ts";
+import type { TesterView } from "./tester-view.ts";
 
 /** The time from the appearance of a leader's status without a result until the first test. */
 const NEW_LEADER_DELAY_MS = 1_000;
@@ -57,7 +57,7 @@ type StartTest = (service: string) => Promise<void> | undefined;
 /** The deadlines of all Services, the rate limit, and the one timer that serves both. */
 export class TestSchedule {
   readonly #options: ConnectionTesterOptions;
-  readonly #cluster: ClusterView;
+  readonly #cluster: TesterView;
   readonly #startTest: StartTest;
   /** When each Service with a leader is tested next. */
   readonly #deadlines = new Deadlines();
@@ -69,7 +69,7 @@ export class TestSchedule {
   /** Whether `stop` was called. Tests that still run should then end. */
   isStopped = false;
 
-  constructor(options: ConnectionTesterOptions, cluster: ClusterView, startTest: StartTest) {
+  constructor(options: ConnectionTesterOptions, cluster: TesterView, startTest: StartTest) {
     this.#options = options;
     this.#cluster = cluster;
     this.#startTest = startTest;

@@ -84,7 +84,7 @@ function setIpv6({ cluster }: Fixture, node: NodeId, ipv6: Ipv6): void {
   }, cluster.now);
 }
 
-/** Starts three nodes with six dual-stack Services and six that have only IPv6, for over a minute. */
+/** Runs three nodes for over a minute, with six dual-stack Services and six IPv6 ones. */
 function withIpv6([seed, elector]: Parameters<Scenario["run"]>, ipv6: Ipv6): Fixture {
   const fixture = new Fixture({ seed, nodes: 3, groups: 0, elector });
   const { cluster } = fixture;

@@ -28,7 +28,7 @@ export interface LeaderStatus extends Pick<CustomResource, "metadata"> {
  * Tracks the other speakers and the ServiceL2Statuses of all nodes. In its methods, a Service is
  * named "namespace/name".
  */
-export class ClusterView {
+export class TesterView {
   /** This node's network interfaces. */
   interfaces: readonly NetworkInterface[] = [];
   /** The ServiceL2Statuses of all nodes. A Service has several while its VIP moves. */
