@@ -61,7 +61,7 @@ export interface AnnouncerOutput {
   readonly interfaceIndex: number;
   readonly bytes: Uint8Array;
   readonly address: string;
-  /** The announcement isn't the first one of its schedule. */
+  /** The announcement isn't the first one of a schedule. A refresh counts as repeated too. */
   readonly isRepeated: boolean;
 }
 
@@ -129,9 +129,9 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
     return [...this.#senders].flatMap(([interfaceIndex, sender]) =>
       popDue(sender, now).map(({ address, step }) => ({
         interfaceIndex,
-        bytes: this.#encode(address, sender.mac, step),
+        bytes: this.#encode(address, sender.mac, step ?? 0),
         address,
-        isRepeated: step > 0,
+        isRepeated: step !== 0,
       })),
     );
   }
@@ -167,7 +167,8 @@ function forget(sender: Sender, address: string): void {
 
 interface DueAnnouncement {
   readonly address: string;
-  readonly step: number;
+  /** The position in the VIP's schedule. Undefined for a refresh after the schedule has ended. */
+  readonly step: number | undefined;
 }
 
 /** The addresses to announce now. Announcements above the rate limit stay due for a later call. */
@@ -177,7 +178,7 @@ function popDue(sender: Sender, now: Instant): DueAnnouncement[] {
     const address = sender.deadlines.popDue(now);
     if (address === undefined) break;
     const schedule = sender.schedules.get(address);
-    due.push({ address, step: schedule?.step ?? 0 });
+    due.push({ address, step: schedule?.step });
     if (schedule === undefined) continue;
     // An extra announcement for `refresh` comes before the next step is due, and doesn't replace
     // it.
