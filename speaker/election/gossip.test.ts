@@ -20,6 +20,7 @@ class Node {
     this.around = contextOf({ peers });
     this.around.membership.announce("alive");
     this.gossip = new Gossip({
+      declaredDead: () => {},
       ...this.around,
       envelopes,
       profile: PROFILES.default,

@@ -38,6 +38,8 @@ export interface GossipOptions {
   emit(output: ElectionOutput): void;
   /** Called when a rumor and this node disagree on whether the member is dead. */
   verify(member: Member, rumor: Rumor, now: Instant): void;
+  /** Called when this node learns that another member considers it dead. */
+  declaredDead(now: Instant): void;
 }
 
 /** Sends this speaker's messages, and applies the records and claims in those of the others. */
@@ -136,11 +138,12 @@ export class Gossip {
 
   /** Applies the records of a message, and pulls the claims that this node lacks. */
   merge(from: Member, records: readonly MemberRecord[], now: Instant): void {
-    const { membership, own, verify } = this.#options;
+    const { membership, own, verify, declaredDead } = this.#options;
     for (const record of records) {
       const result = membership.merge(record);
       const member = membership.get(record.node);
       if (result === "refuted") this.broadcast(membership.node);
+      if (result === "refuted" && record.state === "dead") declaredDead(now);
       if (result === "verify" && member !== undefined) verify(member, record, now);
       const isVersionBehind = record.node === membership.node && record.version > own.version;
       // An earlier process on this node had a clock that was ahead, and this process has already

@@ -19,6 +19,15 @@ import { withTwoInterfaces } from "./subnets.ts";
  */
 const LAST_NODE_MS = 4_600;
 
+/** Fails unless the router's ARP cache has the leader of each VIP. */
+function expectRouterKnowsLeaders(fixture: Fixture, when: string): void {
+  const { network, gateway } = fixture.cluster;
+  for (const [address, leader] of fixture.leaderByVip()) {
+    const mac = network.cachedMac(gateway, address) ?? "";
+    assert.equal(network.arp.hostOf(mac), leader, `${address} ${when}`);
+  }
+}
+
 function allNodes({ cluster }: Fixture): NodeId[] {
   return cluster.nodes.map(({ id }) => id);
 }
@@ -340,10 +349,7 @@ const announcesAfterProvisionalClaims: Scenario = {
       fixture.run(5_000);
       cluster.at(cluster.now + ms, faults.unplug(cluster, 0, { carrier: true }));
       fixture.run(ms + 3_000);
-      for (const [address, leader] of fixture.leaderByVip()) {
-        const mac = cluster.network.cachedMac(cluster.gateway, address) ?? "";
-        assert.equal(cluster.network.arp.hostOf(mac), leader, `${address} after ${ms} ms`);
-      }
+      expectRouterKnowsLeaders(fixture, `after ${ms} ms`);
     }
   },
 };
@@ -357,7 +363,45 @@ const isolatedNode: Scenario = {
     fixture.run(1_500);
     const outageMs = fixture.outageMs(15_000);
     assert.equal(fixture.led(0).length, 6);
-    assert.ok(outageMs <= 20, `clients were misled for ${outageMs} ms`);
+    // If the leader's gratuitous ARP overtakes the wrong one, its next one follows after 50 ms.
+    assert.ok(outageMs <= 60, `clients were misled for ${outageMs} ms`);
+    // A busy leader would take longer to correct the isolated node's refreshes, if it sent any.
+    faults.overload(fixture.cluster, [1, 2], { stallMs: 300 });
+    assert.equal(fixture.outageMs(65_000), 0);
+  },
+};
+
+const replacementDies: Scenario = {
+  name: "a leader whose replacement has died during its isolation tells the router",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, groups: 6, elector });
+    const { cluster } = fixture;
+    fixture.run(35_000);
+    const plugIn = faults.unplug(cluster, 0, {});
+    fixture.run(6_000);
+    faults.powerOffForGood(cluster, 1);
+    plugIn();
+    fixture.run(2_000);
+    expectRouterKnowsLeaders(fixture, "after the isolation");
+  },
+};
+
+const handedBack: Scenario = {
+  name: "a leader announces again if another node has taken its VIP, and hands it back at once",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 6, elector, isSilent: true });
+    const { cluster } = fixture;
+    fixture.prefer(0);
+    for (let ms = 1_200; ms < 1_700; ms += 70) {
+      fixture.run(10_000);
+      cluster.at(cluster.now + ms, faults.unplug(cluster, 0, { uplink: true }));
+      // With one frame from its own side, node 0 neither declares the others down nor counts as
+      // isolated for long. So only their claims tell it that they have announced its VIPs.
+      fixture.run(700);
+      cluster.resolve(fixture.addresses()[0] ?? "");
+      fixture.run(ms + 2_000);
+      expectRouterKnowsLeaders(fixture, `after ${ms} ms`);
+    }
   },
 };
 
@@ -487,6 +531,8 @@ export const isolationScenarios: readonly Scenario[] = [
   confirmed,
   announcesAfterProvisionalClaims,
   isolatedNode,
+  replacementDies,
+  handedBack,
   isolatedInLargeCluster,
   preemptsLater,
   flapDuringTakeover,
