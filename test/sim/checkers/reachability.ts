@@ -7,6 +7,11 @@ import type { HostId } from "../links.ts";
 
 /** The time after the last change of faults or Services by which clients must reach a VIP. */
 export const SERVED_WITHIN_MS = 6000;
+/**
+ * How long an isolated node may mislead clients. It sends one gratuitous ARP for each VIP that it
+ * takes, which can be late in a large cluster. The real leader corrects that, but may be stalling.
+ */
+const DEFENSE_MS = 500;
 /** The faults during which VIPs must be reachable. During the others, MetalLB may fail too. */
 const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap", "order"];
 
@@ -21,6 +26,7 @@ export class ReachabilityChecker implements Checker {
   readonly invariant = "clients reach every VIP that has a live speaker";
   /** Number of checked VIPs. */
   checks = 0;
+  readonly #since = new Map<string, number>();
 
   tick(cluster: ClusterState): void {
     const changedAt = Math.max(cluster.changedAt, cluster.api.changedAt);
@@ -29,7 +35,15 @@ export class ReachabilityChecker implements Checker {
     for (const row of cluster.rows()) {
       const problem = hasLiveSpeaker(cluster, row) ? whyUnreachable(cluster, row) : undefined;
       this.checks += 1;
-      if (problem !== undefined) cluster.fail(this.invariant, `${row.address}: ${problem}`);
+      if (problem === undefined) {
+        this.#since.delete(row.address);
+        continue;
+      }
+      const since = this.#since.get(row.address) ?? cluster.now;
+      this.#since.set(row.address, since);
+      const hasIsolatedNode = cluster.nodes.some(({ id }) => cluster.receivesNothing(id));
+      if (hasIsolatedNode && cluster.now - since < DEFENSE_MS) continue;
+      cluster.fail(this.invariant, `${row.address}: ${problem}`);
     }
   }
 }
