@@ -463,13 +463,13 @@ test("nothing is validated without the existing objects", async () => {
 });
 
 describe("concurrent reviews", () => {
-  test("share their lists", async () => {
+  test("share their lists, and list only the kinds that can conflict", async () => {
     const cluster = new Cluster();
     const reviews = Array.from({ length: 100 }, (_, index) =>
       cluster.create("bgppeer", `p${index}`, peer({ peerAddress: `10.0.${index}.1` })),
     );
     expect((await Promise.all(reviews)).filter(({ allowed }) => allowed)).toHaveLength(100);
-    expect(cluster.client.calls).toHaveLength(Object.keys(types).length);
+    expect(cluster.client.calls.map(({ plural }) => plural)).toEqual(["bgppeers", "bfdprofiles"]);
   });
 
   test.each(["succeeds", "fails"])("don't use an earlier list, which %s", async (outcome) => {
@@ -477,7 +477,7 @@ describe("concurrent reviews", () => {
     const slow = Promise.withResolvers<{ items: []; resourceVersion: string }>();
     // Make the first list request hang, which is the one for the pools.
     const list = vi.spyOn(cluster.client, "list").mockReturnValueOnce(slow.promise);
-    const first = cluster.create("bgppeer", "first", peer()).catch(() => undefined);
+    const first = cluster.create("l2advertisement", "first", {}).catch(() => undefined);
     await expect.poll(() => list.mock.calls.length).toBeGreaterThan(0);
     cluster.has("ipaddresspool", "stored", pool("10.0.0.0/24"));
     const later: Promise<unknown>[] = [];

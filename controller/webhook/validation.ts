@@ -111,7 +111,7 @@ export async function validate(
   }
   if (oldObject !== undefined && changesNothing(oldObject, object)) return {};
   const warnings = (await validation.warnings?.(object, existing)) ?? [];
-  const stored = await listAll(existing);
+  const stored = await listRelated(type, existing);
   const change: ProposedChange = {
     kind: type.kind,
     name,
@@ -138,8 +138,21 @@ export async function validate(
   };
 }
 
-async function listAll(existing: ExistingObjects): Promise<Resources> {
-  const lists = Object.entries(KINDS).map(async ([key, type]) => [key, await existing.list(type)]);
+/**
+ * Lists the objects that can conflict with one of this kind, and leaves the other kinds empty.
+ * Peers and BFD profiles are independent of pools and advertisements. In a large configuration,
+ * parsing all of them for each review would make a burst of reviews time out.
+ */
+async function listRelated(
+  changed: ResourceType<CustomResource>,
+  existing: ExistingObjects,
+): Promise<Resources> {
+  const isAboutSessions = (type: typeof changed): boolean =>
+    type === bgpPeers || type === bfdProfiles;
+  const lists = Object.entries(KINDS).map(async ([key, type]) => {
+    const isRelated = isAboutSessions(type) === isAboutSessions(changed);
+    return [key, isRelated ? await existing.list(type) : []];
+  });
   return Object.fromEntries(await Promise.all(lists)) as Resources;
 }
 
