@@ -229,10 +229,19 @@ describe("an interface", () => {
   test("that is replaced by one with the same name gets the VIP at once", () => {
     const interfaces = [{ ...linkOf("a"), index: 9 }];
     const cluster = FakeCluster.settled("a").tell("a", { kind: "interfaces", interfaces });
-    expect(cluster.runUntil(5_000).moves()).toEqual([
-      "3000 a leads InterfacesChanged",
-      "3900 a leads InterfacesChanged",
-    ]);
+    expect(cluster.runUntil(5_000).moves()).toEqual(["3000 a leads InterfacesChanged"]);
+  });
+
+  test("that is replaced by one in the VIP's subnet takes no VIP from a leader for 15 s", () => {
+    const cluster = FakeCluster.settled("ab");
+    for (const node of "ab") {
+      const interfaces = [{ ...linkOf(node), addresses: [] }];
+      cluster.tell(node, { kind: "interfaces", interfaces });
+    }
+    const interfaces = [{ ...linkOf("b"), index: 9 }];
+    cluster.runUntil(20_000).tell("b", { kind: "interfaces", interfaces });
+    expect(cluster.runUntil(34_000).election("a").leaderOf(VIP)).toBe("a");
+    expect(cluster.runUntil(36_000).election("a").leaderOf(VIP)).toBe("b");
   });
 });
 

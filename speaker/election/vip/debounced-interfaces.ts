@@ -54,13 +54,23 @@ export class DebouncedInterfaces {
    */
   update(isIsolated: boolean): readonly NetworkInterface[] {
     const debounced = this.#inUse
-      .filter((each) => isLost(each, this.#actual))
+      .filter((each) => isLost(each, this.#actual) && !isReplaced(each, this.#actual))
       .filter(({ index }) => isIsolated || this.#losses.isPending(index));
     // A map keeps the order of the interfaces, so a flap changes nothing that peers see.
     const byIndex = new Map([...this.#actual, ...debounced].map((each) => [each.index, each]));
     this.#inUse = [...byIndex.values()];
     return this.#inUse;
   }
+}
+
+/**
+ * Whether the device was deleted, and a usable one has its name now, as after `ifdown` and `ifup`
+ * of a VLAN. Other nodes know an interface by its name, so for them only its addresses change.
+ */
+function isReplaced(former: NetworkInterface, present: readonly NetworkInterface[]): boolean {
+  return present.some(
+    ({ name, index, usable }) => usable && name === former.name && index !== former.index,
+  );
 }
 
 /** Whether the interface was usable, and has lost its link or its bridge's uplink. */
