@@ -41,6 +41,7 @@ export class NeedlessMoveChecker implements Checker {
       this.checks += 1;
     }
     if (event.kind === "lost") this.#lost(event, cluster);
+    if (event.kind === "gone") this.#gone(event.node, cluster);
     if (event.kind !== "leads" || !event.taken) return;
     // No client sees an isolated node take a VIP. That's a move only if the leader yields later.
     const isIsolated =
@@ -76,6 +77,14 @@ export class NeedlessMoveChecker implements Checker {
     if (third !== undefined) this.#leader.delete(address);
     else if (!isRemoved && other !== undefined) this.#leader.set(address, other);
     else if (isRemoved || reason === "BetterClaim") this.#leader.delete(address);
+  }
+
+  /** If one of two leaders of a VIP fails before they notice each other, the other one remains. */
+  #gone(node: NodeId, cluster: ClusterState): void {
+    for (const [address, leader] of this.#leader) {
+      const other = [...cluster.leaders(address)].find((id) => id !== node);
+      if (leader === node && other !== undefined) this.#leader.set(address, other);
+    }
   }
 
   #applies(cluster: ClusterState): boolean {

@@ -1,6 +1,7 @@
 /** The checker that looks at the VIPs as clients do. */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { LEARN_CLAIMS_MS } from "../../../speaker/election/timing.ts";
 import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import { macOf, nodeIdOf, nodeName } from "../events.ts";
 import type { HostId } from "../links.ts";
@@ -10,8 +11,9 @@ export const SERVED_WITHIN_MS = 6000;
 /**
  * How long an isolated node may mislead clients. It sends one gratuitous ARP for each VIP that it
  * takes, which can be late in a large cluster. The real leader corrects that, but may be stalling.
+ * If the stalls of the others have cost it the quorum, it first waits for their claims.
  */
-const DEFENSE_MS = 500;
+const DEFENSE_MS = 500 + LEARN_CLAIMS_MS;
 /** The faults during which VIPs must be reachable. During the others, MetalLB may fail too. */
 const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap", "order"];
 
