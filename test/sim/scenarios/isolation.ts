@@ -396,7 +396,7 @@ const handedBack: Scenario = {
       fixture.run(10_000);
       cluster.at(cluster.now + ms, faults.unplug(cluster, 0, { uplink: true }));
       // With one frame from its own side, node 0 neither declares the others down nor counts as
-      // isolated for long. So only their claims tell it that they have announced its VIPs.
+      // isolated for long. It only learns afterwards that they have declared it dead.
       fixture.run(700);
       cluster.resolve(fixture.addresses()[0] ?? "");
       fixture.run(ms + 2_000);
