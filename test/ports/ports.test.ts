@@ -13,12 +13,15 @@ import type { ResourceUsage, PortName, ServedPort, SampleRequest } from "./ports
 
 /** An attack lasts this long, and then until another client has got an answer. */
 const ATTACK_MS = 2_000;
-/**
- * This limit and the next are far above the usual costs. If the server didn't limit its clients, an
- * attack would take several times as much.
- */
+/** The usual cost is 10 to 50 ms. Without a limit on the input, an iteration takes seconds. */
 const MAX_ITERATION_MS = 500;
-const MAX_GROWTH_MB = 80;
+/**
+ * How much the memory may grow on each port. The first three grow by up to 25 MB. The webhooks'
+ * port grows by about 85 MB, because it has four times their connections, each with its own TLS
+ * state and buffers. Its limit comes from `docs/contributing/decisions/0014-webhook-process.md`:
+ * 140 MB under attack, less the 20 MB of an idle process.
+ */
+const MAX_GROWTH_MB: Record<PortName, number> = { health: 80, metrics: 80, ui: 80, webhooks: 120 };
 /** The timeout only ends a test that hangs. */
 const TIMEOUT_MS = 900_000;
 /** A request for an unknown path. A port under attack may refuse real work, but must answer it. */
@@ -69,7 +72,8 @@ test.concurrent.each<PortName>(["health", "metrics", "webhooks", "ui"])(
     await Promise.race([play(), ended]).finally(() => program.kill());
     console.table(costs);
     const tooCostly = Object.entries(costs).filter(
-      ([, cost]) => cost.longestIterationMs > MAX_ITERATION_MS || cost.growthMb > MAX_GROWTH_MB,
+      ([, { longestIterationMs, growthMb }]) =>
+        longestIterationMs > MAX_ITERATION_MS || growthMb > MAX_GROWTH_MB[name],
     );
     expect(tooCostly).toEqual([]);
   },
