@@ -6,14 +6,12 @@ import type { NetworkInterface, OwnAddress } from "../layer2/network-interface.t
 import { type MacAddress, parseMacAddress } from "../wire/mac-address.ts";
 import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
+import { Withdrawals } from "./claims/withdrawals.ts";
 import { Membership, type MembershipEvents } from "./membership/membership.ts";
 import type { Claim, MemberState, MemberInfo } from "./messages/message.ts";
-import { LINK_DELAY_MS } from "./timing.ts";
 import { InterfaceMatchCache } from "./vip/interface-match-cache.ts";
 import { describeInterfaces } from "./vip/interfaces.ts";
-import { PreemptDelay } from "./vip/preempt-delay.ts";
 import { Readiness } from "./vip/readiness.ts";
-import { SubnetChanges } from "./vip/subnet-changes.ts";
 import type { VipContext } from "./vip/vip-context.ts";
 
 /** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
@@ -137,8 +135,8 @@ export function contextOf(given: ContextOptions = {}): VipContext {
     random: { next: () => 0 },
     failback,
     readiness,
-    newLinks: new PreemptDelay(LINK_DELAY_MS),
-    subnetChanges: new SubnetChanges(),
+    withdrawals: new Withdrawals(own),
+    lostLinks: () => [],
     metalLbNodes: new Set(given.metalLbNodes),
     isIsolated,
     wallMs: () => 1_000,

@@ -54,7 +54,7 @@ describe("a speaker that starts", () => {
     expect(proxies()).toEqual([undefined, undefined]);
   });
 
-  test("drops a former claim on an address that has left the table", () => {
+  test("doesn't lead an address that has left the table", () => {
     const cluster = FakeCluster.settled("ab").tell("a", stop);
     cluster.rows = [];
     cluster.start("a").runUntil(6_000);
@@ -242,6 +242,49 @@ describe("an interface", () => {
     cluster.runUntil(20_000).tell("b", { kind: "interfaces", interfaces });
     expect(cluster.runUntil(34_000).election("a").leaderOf(VIP)).toBe("a");
     expect(cluster.runUntil(36_000).election("a").leaderOf(VIP)).toBe("b");
+  });
+});
+
+describe("a VIP that is withdrawn", () => {
+  /** "b" leads the VIP, although "a" is first in rank. Then the VIP is withdrawn. */
+  function withdrawn(): FakeCluster {
+    const cluster = FakeCluster.settled("abc").powerOff("a").runUntil(6_000);
+    return cluster.start("a").runUntil(10_000).tell("abc", { kind: "removeRow", address: VIP });
+  }
+
+  function afterReturn(cluster: FakeCluster, at: number): string[] {
+    cluster.runUntil(at).forgetOutputs();
+    return cluster
+      .tell("abc", { kind: "row", row: rowOf("abc") })
+      .runUntil(at + 5_000)
+      .moves();
+  }
+
+  test.each([
+    [299, "309105 b leads FirstInRank"],
+    [301, "311105 a leads FirstInRank"],
+  ])("for %i s causes: %s", (seconds, move) => {
+    expect(afterReturn(withdrawn(), 10_000 + 1000 * seconds)).toEqual([move]);
+  });
+
+  test.each(["a", "b"])("returns to its leader after a restart of the speaker on %s", (node) => {
+    const cluster = withdrawn().runUntil(11_000).tell(node, stop).runUntil(12_000);
+    cluster.rows = [];
+    expect(afterReturn(cluster.start(node), 20_000)).toEqual(["20105 b leads FirstInRank"]);
+  });
+
+  test("doesn't wait for a leader whose speaker is away", () => {
+    expect(afterReturn(withdrawn().runUntil(10_500).tell("b", stop), 11_000)).toEqual([
+      "11105 a leads FirstInRank",
+    ]);
+  });
+
+  test("is forgotten after 5,000 later withdrawals", () => {
+    const cluster = withdrawn();
+    for (let index = 0; index < 5_000; index++) {
+      cluster.tell("b", { kind: "removeRow", address: `10.1.${index >> 8}.${index & 255}` });
+    }
+    expect(afterReturn(cluster, 11_000)).toEqual(["11105 a leads FirstInRank"]);
   });
 });
 

@@ -148,11 +148,17 @@ export const READINESS_DELAY_MS = 15_000;
  */
 export const SUBNET_DELAY_MS = 15_000;
 /**
- * How long a node must have a link to a new subnet before it takes VIPs from a leader for that
- * reason. The ports of a switch come up one by one, and with a shorter delay, the node on the first
- * port would get all VIPs. A longer delay leaves VIPs on a node outside their subnet for longer.
+ * How long a node that has got a link, or has ended an isolation, takes no VIP from a leader. The
+ * ports of a switch come up one by one, and with a shorter time, the node on the first port would
+ * get all VIPs. A longer time prolongs the outage if a port or a node doesn't return.
  */
-export const LINK_DELAY_MS = 3_000;
+export const RECOVERY_MS = 3_000;
+/**
+ * For this time, a VIP that is withdrawn returns to its leader. With less time, a pod that is
+ * unready for a while moves the VIP, and its connections are cut. With more, an address that is
+ * reused for another Service goes to its former node more often than to its first node in rank.
+ */
+export const WITHDRAWAL_MS = 300_000;
 /**
  * While a node or an interface keeps changing, its preempt delay grows up to this multiple. Without
  * a limit, a Node that flaps would prevent a necessary move forever.

@@ -44,7 +44,7 @@ export abstract class FakeElector implements Elector {
   }
 
   #answer(address: string, interfaces: Answer["interfaces"], isPending: boolean): ElectionOutput[] {
-    this.answers.set(address, { interfaces, allowsAll: false, isPending });
+    this.answers.set(address, { interfaces, allowsAll: false, isPending, isProvisional: false });
     return isPending ? [] : [{ kind: "announce", address }];
   }
 }

@@ -65,7 +65,13 @@ class AnnouncingNode {
   }
 
   lead(change: Partial<Answer> = {}): this {
-    const answer = { interfaces: [ETH0], allowsAll: true, isPending: false, ...change };
+    const answer = {
+      interfaces: [ETH0],
+      allowsAll: true,
+      isPending: false,
+      isProvisional: false,
+      ...change,
+    };
     this.#driver.vips.add(formatIpAddress(this.#vip));
     this.#answers.set(formatIpAddress(this.#vip), answer);
     return this;

@@ -17,10 +17,18 @@ export class ArpBehavior {
   readonly rewrittenMacs = new Map<HostId, string>();
   /** The addresses that each host answers for without Herald, as MetalLB or a printer does. */
   readonly foreignIps = new Map<HostId, Set<string>>();
+  /** When something other than a speaker last announced each address. */
+  readonly forgedAt = new Map<string, number>();
   /** Hosts that answer ARP for their addresses, but neither ping nor TCP. */
   readonly dropsPing = new Set<HostId>();
   /** The MAC address that the switch has learned for each IP address. Entries never expire. */
   readonly #table = new Map<string, string>();
+
+  /** Whether only speakers answer ARP requests for VIPs. */
+  get isPlain(): boolean {
+    const { proxies, kernelsAnswer, foreignIps } = this;
+    return !this.suppressesArp && proxies.size + kernelsAnswer.size + foreignIps.size === 0;
+  }
 
   /**
    * The MAC address that receivers see in an ARP frame in which the host `from` has written `mac`.

@@ -4,11 +4,12 @@ import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Instant } from "../../speaker/state-machine/machine.ts";
 import type { ApiServer } from "./api-server.ts";
 import type { NodeId, SimEvent } from "./events.ts";
+import type { History } from "./history.ts";
 import type { HostId } from "./links.ts";
 import type { Network } from "./network.ts";
 import type { SimNode } from "./node.ts";
 
-/** The kinds of faults that a run can inject. Checkers use them to decide what they may expect. */
+/** The kinds of faults that a run can inject. */
 export type FaultKind =
   | "pause"
   | "machinePause"
@@ -33,6 +34,10 @@ export type FaultKind =
   /** A host repeats a datagram that it has recorded. */
   | "replay"
   | "flap"
+  /** A node loses the link, the address, or the forwarding of one of its ports. */
+  | "port"
+  /** VIPs are withdrawn for a while. */
+  | "withdrawal"
   | "loss"
   | "apiAway"
   | "apiHung"
@@ -50,9 +55,11 @@ export interface ClusterState {
   readonly api: ApiServer;
   readonly gateway: HostId;
   readonly client: HostId;
+  /** Whether the network has no background traffic from a gateway or a client. */
+  readonly isSilent: boolean;
   readonly failback: "sticky" | "rank";
-  /** When a failure last began or ended. */
-  readonly changedAt: Instant;
+  /** The true state of the cluster, now and earlier. */
+  readonly history: History;
   /** The nodes that believe that they lead the VIP, including paused and unreachable ones. */
   leaders(address: string): ReadonlySet<NodeId>;
   /** The nodes whose MAC addresses the speakers would give to a client that asks for the VIP. */
@@ -66,11 +73,6 @@ export interface ClusterState {
   areConnected(left: NodeId, right: NodeId): boolean;
   /** Whether the node is isolated: it receives no frames at all, not even from the gateway. */
   receivesNothing(node: NodeId): boolean;
-  /**
-   * Whether no packet gets through between the node and any other node, in either direction. The
-   * node may still reach the gateway and the client.
-   */
-  isPartitionedAlone(node: NodeId): boolean;
   /** Share of packets that are lost at random. */
   readonly loss: number;
   /** The longest time that a packet can take with the present quality of the links. */
@@ -93,7 +95,7 @@ export interface Checker {
   readonly invariant: string;
   /** Is called after each event of the run. */
   event?(event: SimEvent, cluster: ClusterState): void;
-  /** Is called every 50 ms of virtual time, and whenever a fault begins or ends. */
+  /** Is called every 50 ms of virtual time. */
   tick?(cluster: ClusterState): void;
   /** Is called for each datagram that a speaker sends. */
   sent?(node: SimNode, bytes: Uint8Array, cluster: ClusterState): void;

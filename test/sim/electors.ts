@@ -5,11 +5,10 @@ import type { ElectorFactory } from "./cluster.ts";
 import { NaiveElection } from "./naive-election.ts";
 
 /**
- * The implementations by the name that `--elector` takes. `election` is the real one. The other two
- * are wrong on purpose, to test the checkers.
+ * The implementations by the name that `--elector` takes. `election` is the real one. The other
+ * is wrong on purpose, to test the checkers.
  */
 export const electors: Readonly<Record<string, ElectorFactory>> = {
   election: (options, random, wallMs) => new Election(options, random, wallMs),
-  naive: (options, random) => new NaiveElection(options, random),
-  returnersFirst: (options, random) => new NaiveElection(options, random, true),
+  naive: (options) => new NaiveElection(options),
 };

@@ -1,13 +1,14 @@
 /**
  * Functions that inject faults into a simulated cluster. Each fault begins now, and ends after a
- * given time, or when the returned function is called. Each function also registers its fault with
- * the cluster, so that the checkers can allow for its effects.
+ * given time, or when the returned function is called.
  */
 
 import { PROFILES } from "../../speaker/election/timing.ts";
+import { USUAL_LAG_MS } from "./api-server.ts";
 import type { FaultKind } from "./cluster-state.ts";
 import type { Cluster } from "./cluster.ts";
 import { type NodeId, nodeName } from "./events.ts";
+import { FIRST_INTERFACE, type Interfaces } from "./interfaces.ts";
 import { GOOD_LINKS, type HostId, type LinkQuality } from "./links.ts";
 import type { SimNode } from "./node.ts";
 
@@ -241,7 +242,7 @@ export interface UnplugOptions {
   readonly carrier?: boolean;
   /** If true, only the switch's uplink fails: the gateway and the client stay reachable. */
   readonly uplink?: boolean;
-  /** The kind of fault that the checkers are told. The default is `flap`. */
+  /** The kind of fault in the log. The default is `flap`. */
   readonly kind?: FaultKind;
 }
 
@@ -263,6 +264,38 @@ export function unplug(
     end();
     if (carrier) cluster.node(node).setCarrier(true, cluster.now);
   };
+}
+
+/** For how long, from now, a node's port in one network lacks each of the things that it needs. */
+export interface PortFault {
+  /** The index of the node's interface. */
+  readonly network: number;
+  readonly noCarrierMs?: number;
+  /** The switch forwards nothing, as while spanning tree blocks a port that has a link. */
+  readonly blockedMs?: number;
+  /** The interface has no IPv4 address, as while it waits for a DHCP lease. */
+  readonly noAddressMs?: number;
+}
+
+/** Breaks a port of the node. In the first network, the node's watches hang meanwhile. */
+export function breakPort(cluster: Cluster, node: NodeId, fault: PortFault): void {
+  const { network, noCarrierMs = 0, blockedMs = 0, noAddressMs = 0 } = fault;
+  const hold = (what: string, ms: number, set: (of: Interfaces, works: boolean) => void): void => {
+    if (ms === 0) return;
+    const change = (works: boolean): void =>
+      cluster.node(node).changeInterfaces((each) => set(each, works), cluster.now);
+    change(false);
+    cluster.hold(`${what} ${node} ${network}`, ms, () => change(true));
+  };
+  const isFirst = network === FIRST_INTERFACE;
+  hold("carrier", noCarrierMs, (each, works) => each.setCarrier(network, works));
+  hold("port", blockedMs, (each, works) => each.blockedPorts[works ? "delete" : "add"](network));
+  hold("address", noAddressMs, (each, works) => {
+    each[isFirst ? "hasNodeAddress" : "hasSecondAddress"] = works;
+  });
+  const ms = Math.max(noCarrierMs, blockedMs, noAddressMs);
+  cluster.at(cluster.now + ms, cluster.fault("port", `${nodeName(node)} ${JSON.stringify(fault)}`));
+  if (isFirst) loseApi(cluster, [node], ms, "hung");
 }
 
 /** Isolates the node: it receives no packets, but can still send. */
@@ -294,11 +327,9 @@ export function loseApi(
   for (const node of nodes) {
     if (way === "away") cluster.api.disconnect(node, cluster.now);
     else cluster.api.hang(node, cluster.now);
+    cluster.hold(`watch ${node}`, ms, () => cluster.api.reconnect(node, cluster.now));
   }
-  cluster.at(cluster.now + ms, (now) => {
-    for (const node of nodes) cluster.api.reconnect(node, now);
-    end();
-  });
+  cluster.at(cluster.now + ms, end);
 }
 
 /** Delays the node's watch events by `lagMs`, for the next `ms`. */
@@ -309,7 +340,7 @@ export function delayApi(
 ): void {
   const end = cluster.fault("apiLag", `${nodeName(node)} ${lagMs.toFixed(0)} ms`);
   cluster.api.setLag(node, lagMs);
-  cluster.at(cluster.now + ms, () => cluster.api.setLag(node, 20));
+  cluster.at(cluster.now + ms, () => cluster.api.setLag(node, USUAL_LAG_MS));
   cluster.at(cluster.now + ms + lagMs, end);
 }
 

@@ -8,7 +8,7 @@ import { macOf, type NodeId } from "./events.ts";
 /** The index of the interface that every node has, and that carries the speakers' messages. */
 export const FIRST_INTERFACE = 2;
 /**
- * A second network, which some scenarios add: the index of a node's interface to it, and the prefix
+ * A second network, which some runs add: the index of a node's interface to it, and the prefix
  * of its addresses. A node has that interface only after `setCarrier` has added it.
  */
 export const SECOND = { interface: 3, prefix: "198.51.100." } as const;
@@ -20,12 +20,16 @@ export function interfaceTo(address: string): number {
   return address.startsWith(SECOND.prefix) ? SECOND.interface : FIRST_INTERFACE;
 }
 
-/** The interfaces of one simulated node. Scenarios change their carriers, addresses, and names. */
+/** The interfaces of one simulated node. Faults change their carriers, addresses, and names. */
 export class Interfaces {
   /** Whether the interfaces have IPv6 link-local addresses. */
   carriesIpv6 = true;
   /** Whether the first interface has an address in the subnet of the IPv6 VIPs. */
   hasGlobalIpv6 = false;
+  /** Whether the first interface has the Node's own IP address. */
+  hasNodeAddress = true;
+  /** The interfaces whose switch ports forward nothing, although they may have a link. */
+  readonly blockedPorts = new Set<number>();
   /** Whether the interface to the second network has an address in that network. */
   hasSecondAddress = true;
   /** The start of each interface's name. Its index follows, as in "eth2". */
@@ -42,8 +46,17 @@ export class Interfaces {
     this.#address = address;
   }
 
+  has(index: number): boolean {
+    return this.#carriers.has(index);
+  }
+
   hasCarrier(index: number): boolean {
     return this.#carriers.get(index) === true;
+  }
+
+  /** Whether frames get through between the interface and its switch. */
+  forwards(index: number): boolean {
+    return this.hasCarrier(index) && !this.blockedPorts.has(index);
   }
 
   /** Sets whether an interface has a carrier. It adds the interface if the node lacks it. */
@@ -71,7 +84,8 @@ export class Interfaces {
     const host = this.#node + 1;
     const addresses: OwnAddress[] = [];
     if (index === FIRST_INTERFACE) {
-      addresses.push({ address: this.#address, prefixLength: 16 }, ...this.#moreAddresses);
+      if (this.hasNodeAddress) addresses.push({ address: this.#address, prefixLength: 16 });
+      addresses.push(...this.#moreAddresses);
       if (this.hasGlobalIpv6) addresses.push({ address: `2001:db8::1:${host}`, prefixLength: 64 });
     } else if (this.hasSecondAddress) {
       addresses.push({ address: `${SECOND.prefix}${host}`, prefixLength: 24 });

@@ -46,7 +46,9 @@ export class Links {
   readonly counters: LinkCounters = { sent: 0, lost: 0, blocked: 0, duplicated: 0, late: 0 };
   quality: LinkQuality = GOOD_LINKS;
   readonly #hosts: number;
-  readonly #blocks: Uint8Array;
+  #blocks: Uint8Array;
+  /** The result of `snapshot`, until a block changes. */
+  #snapshot: Links | undefined;
   readonly #random: Random;
 
   constructor(hosts: number, random: Random) {
@@ -58,6 +60,7 @@ export class Links {
   block(from: HostId, to: HostId): void {
     const index = from * this.#hosts + to;
     this.#blocks[index] = (this.#blocks[index] ?? 0) + 1;
+    this.#snapshot = undefined;
   }
 
   unblock(from: HostId, to: HostId): void {
@@ -65,6 +68,16 @@ export class Links {
     const blocks = this.#blocks[index] ?? 0;
     if (blocks === 0) throw new Error(`the link from ${from} to ${to} is not blocked`);
     this.#blocks[index] = blocks - 1;
+    this.#snapshot = undefined;
+  }
+
+  /** A copy of the present blocks. It's the same object until one of them changes. */
+  snapshot(): Pick<Links, "isBlocked"> {
+    if (this.#snapshot === undefined) {
+      this.#snapshot = new Links(this.#hosts, this.#random);
+      this.#snapshot.#blocks = this.#blocks.slice();
+    }
+    return this.#snapshot;
   }
 
   isBlocked(from: HostId, to: HostId): boolean {

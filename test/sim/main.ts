@@ -6,6 +6,8 @@
  *   With 20 seeds or more, every kind of event must happen.
  * - `--scenarios [--only TEXT] [--seed N] [--seeds N [--from N]]`: runs the scenarios whose name
  *   contains the text. With `--seeds`, it runs the fast ones with this number of seeds.
+ * - `--search [--sample N] [--only TEXT]`: tries each ordinary event alone, and all pairs of them, or
+ *   a fixed sample of N cases. `--case TEXT` repeats one case.
  * - `--rules [--only TEXT]`: switches each rule of the election off. Its scenario must fail.
  * - `--mutants`: runs elections with a deliberate defect. A checker must detect each one.
  * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of
@@ -29,8 +31,11 @@ import { rules } from "./rules.ts";
 import type { RunResult } from "./run.ts";
 import { scenarios, SEEDS } from "./scenarios/all.ts";
 import { hasLargeCluster } from "./schedule.ts";
+import { hashOf, pairCases, singleCases } from "./search/cases.ts";
 import { Summary } from "./summary.ts";
 import {
+  type CaseDone,
+  type CaseJob,
   runOnThreads,
   type ScenarioDone,
   type ScenarioJob,
@@ -46,6 +51,9 @@ const { values } = parseArgs({
     from: { type: "string", default: String(SEED) },
     nodes: { type: "string" },
     scenarios: { type: "boolean", default: false },
+    search: { type: "boolean", default: false },
+    sample: { type: "string" },
+    case: { type: "string" },
     only: { type: "string", default: "" },
     rules: { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
@@ -74,6 +82,7 @@ async function run(): Promise<boolean> {
   if (values.rules) return runRules();
   if (values.mutants) return runMutants();
   if (values.scenarios) return runScenarios();
+  if (values.search || values.case !== undefined) return runSearch();
   if (values.timelines) {
     printTimelines(printLine);
     return true;
@@ -136,6 +145,36 @@ async function runScenarios(): Promise<boolean> {
   );
   process.stdout.write(`sim: ${jobs.length - failed} of ${jobs.length} runs of scenarios passed\n`);
   return failed === 0;
+}
+
+async function runSearch(): Promise<boolean> {
+  const cases = values.case === undefined ? searchedCases() : [values.case];
+  const jobs = cases.map((text): CaseJob => ({ text, elector: values.elector }));
+  const begin = performance.now();
+  let failed = 0;
+  const report = ({ text, failure }: CaseDone): void => {
+    if (failure === undefined) return;
+    failed += 1;
+    for (const event of failure.events.slice(-PRINTED_EVENTS)) printLine(`  ${event}`);
+    printLine(`FAILED ${text}: ${failure.invariant}: ${failure.message}`);
+    printLine(`  again: npm run sim -- --case "${text}"`);
+  };
+  await runOnThreads("case-thread.ts", jobs, number(values.threads), report);
+  const seconds = ((performance.now() - begin) / 1000).toFixed(1);
+  printLine(`sim: ${jobs.length - failed} of ${jobs.length} cases passed, ${seconds} s`);
+  return failed === 0;
+}
+
+/** All cases, or a sample that is the same each time. Half of a sample are single events. */
+function searchedCases(): string[] {
+  const most = values.sample === undefined ? Infinity : number(values.sample) / 2;
+  return [singleCases(), pairCases()].flatMap((cases) => {
+    const wanted = cases.filter((text) => text.includes(values.only));
+    const sorted = wanted
+      .map((text) => ({ text, order: hashOf(text) }))
+      .sort((a, b) => a.order - b.order);
+    return sorted.slice(0, most).map(({ text }) => text);
+  });
 }
 
 async function runRules(): Promise<boolean> {

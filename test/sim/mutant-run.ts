@@ -4,6 +4,7 @@ import { Violation } from "./cluster-state.ts";
 import type { Mutant } from "./mutants.ts";
 import { runSeed } from "./run.ts";
 import { scenarios } from "./scenarios/all.ts";
+import { runCase } from "./search/cases.ts";
 
 /** The most seeds that a checker gets to detect a mutant. Not every seed triggers a defect. */
 const MOST_SEEDS = 12;
@@ -36,6 +37,7 @@ function inScenario(
   seed: number,
   elector: Mutant["elector"],
 ): { readonly invariant: string } | undefined {
+  if (name.includes("@")) return runCase(name, elector);
   const scenario = scenarios.find((one) => one.name === name);
   if (scenario === undefined) throw new Error(`no scenario "${name}"`);
   try {

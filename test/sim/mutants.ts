@@ -9,8 +9,7 @@ import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import type { ElectorFactory } from "./cluster.ts";
 import { electors } from "./electors.ts";
 import { intercept } from "./intercept.ts";
-import { receivesNothing } from "./scenarios/deaths.ts";
-import { partitionedWithGateway } from "./scenarios/terms.ts";
+import { returningNode } from "./scenarios/deaths.ts";
 
 /** An election with one deliberate defect, and the invariant whose checker must detect it. */
 export interface Mutant {
@@ -19,7 +18,7 @@ export interface Mutant {
   readonly defect: string;
   /** The invariant that the defect must violate, in the words of its checker. */
   readonly invariant: string;
-  /** The name of the scenario that triggers the defect. By default, random seeds are run. */
+  /** The scenario or the case of the search that triggers the defect, instead of random seeds. */
   readonly scenario?: string;
   readonly elector: ElectorFactory;
 }
@@ -42,8 +41,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "naive",
     defect: "the first candidate with a recent message leads, without claims or probes",
-    invariant: "a node that receives nothing takes no address at first",
-    scenario: receivesNothing.name,
+    invariant: "no needless cut",
+    scenario: returningNode.name,
     elector: electors["naive"] ?? election,
   },
   {
@@ -58,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "tables",
     defect: "no node ever learns that its table is complete, so that no address has a leader",
-    invariant: "one leader",
+    invariant: "no needless outage",
     elector: (options, random, wallMs) =>
       intercept(election(options, random, wallMs), (handle, input) =>
         input.kind === "ready" ? [] : handle(input),
@@ -68,12 +67,13 @@ export const mutants: readonly Mutant[] = [
     name: "terms",
     defect: "terms start at 1 if no node remembers higher ones",
     invariant: "terms only grow",
+    scenario: "3x1 crash@all:1.5",
     elector: (options, random) => election(options, random, () => 1),
   },
   {
     name: "suspicion",
     defect: "silence of 60 ms is death, whatever the kernel says",
-    invariant: "only a dead node loses its addresses",
+    invariant: "no needless cut",
     elector: (options, random, wallMs) => {
       const profile = {
         ...options.profile,
@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "phantom frames",
     defect: "nodes count frames that never arrived",
-    invariant: "a node that receives nothing takes no address at first",
+    invariant: "no needless cut",
     elector: (options, random, wallMs) =>
       intercept(election(options, random, wallMs), (handle, input) => {
         if (input.kind !== "timeout") return handle(input);
@@ -100,12 +100,5 @@ export const mutants: readonly Mutant[] = [
     invariant: "the first node in the order leads in the end",
     elector: (options, random, wallMs) =>
       election({ ...options, failback: "sticky" }, random, wallMs),
-  },
-  {
-    name: "returners first",
-    defect: "a returning node gets all addresses",
-    invariant: "a flapping link moves only its node's addresses",
-    scenario: partitionedWithGateway.name,
-    elector: electors["returnersFirst"] ?? election,
   },
 ];

@@ -8,7 +8,7 @@ import type {
 } from "../../speaker/election/election-protocol.ts";
 import type { NetworkInterface } from "../../speaker/layer2/network-interface.ts";
 import { FakeElector } from "../../speaker/packet-thread/election-fake.ts";
-import type { Instant, Random } from "../../speaker/state-machine/machine.ts";
+import type { Instant } from "../../speaker/state-machine/machine.ts";
 
 /** A node counts as dead after it has sent no heartbeat for this time. */
 const SILENCE_MS = 800;
@@ -26,19 +26,10 @@ export class NaiveElection extends FakeElector {
   #interfaces: readonly NetworkInterface[] = [];
   #next: Instant | undefined;
   #readyAt: Instant | undefined;
-  readonly #returnersFirst: boolean;
-  readonly #returnedAt = new Map<string, Instant>();
 
-  /**
-   * Creates the election of one node.
-   *
-   * @param returnersFirst adds another defect: a node that returns after a silence takes all VIPs
-   */
-  constructor(options: ElectionOptions, random: Random, returnersFirst = false) {
+  constructor(options: ElectionOptions) {
     super();
     this.#options = options;
-    this.#returnersFirst = returnersFirst;
-    random.next();
   }
 
   nextTimeout(): Instant | undefined {
@@ -49,7 +40,7 @@ export class NaiveElection extends FakeElector {
     const outputs: ElectionOutput[] = [];
     this.#next ??= now;
     if (input.kind === "datagram") {
-      this.#receive(new TextDecoder().decode(input.bytes.subarray(2)), now);
+      this.#lastSeenAt.set(new TextDecoder().decode(input.bytes.subarray(2)), now);
     }
     if (input.kind === "peers") this.#peers = input.peers;
     if (input.kind === "row") this.#rows.set(input.row.address, input.row);
@@ -68,23 +59,16 @@ export class NaiveElection extends FakeElector {
     return outputs;
   }
 
-  #receive(node: string, now: Instant): void {
-    if (now - (this.#lastSeenAt.get(node) ?? now) > SILENCE_MS) this.#returnedAt.set(node, now);
-    this.#lastSeenAt.set(node, now);
-  }
-
   #elect(now: Instant, outputs: ElectionOutput[]): void {
     const isAlive = (node: string): boolean =>
       node === this.#options.node || now - (this.#lastSeenAt.get(node) ?? -1e9) < SILENCE_MS;
-    const returnedAt = ({ node }: { readonly node: string }): Instant =>
-      this.#returnersFirst ? (this.#returnedAt.get(node) ?? 0) : 0;
     for (const address of new Set([...this.#rows.keys(), ...this.#led])) {
       const candidates = this.#rows.get(address)?.candidates ?? [];
       // Each VIP starts its search at another candidate, which spreads the VIPs over the nodes.
       const offset = address.charCodeAt(address.length - 1) % Math.max(1, candidates.length);
-      const first = [...candidates.slice(offset), ...candidates.slice(0, offset)]
-        .sort((a, b) => returnedAt(b) - returnedAt(a))
-        .find(({ node }) => isAlive(node));
+      const first = [...candidates.slice(offset), ...candidates.slice(0, offset)].find(({ node }) =>
+        isAlive(node),
+      );
       const mine = first?.node === this.#options.node;
       if (mine && !this.#led.has(address)) {
         this.#led.add(address);

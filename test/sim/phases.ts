@@ -5,8 +5,9 @@ import type { FaultKind } from "./cluster-state.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeName } from "./events.ts";
 import * as faults from "./faults.ts";
-import { FIRST_INTERFACE } from "./interfaces.ts";
+import { interfaceTo, SECOND } from "./interfaces.ts";
 import { randomInt, groupRows, pick, shuffled, randomNodes } from "./random-values.ts";
+import { type Incident, OBJECT_INCIDENTS, PORT_INCIDENTS } from "./search/incidents.ts";
 
 /** A part of a random run, in which faults of one kind are injected at random times and places. */
 export interface Phase {
@@ -15,17 +16,6 @@ export interface Phase {
   begin(cluster: Cluster, random: Random): number;
 }
 
-/**
- * The phases that need a time without faults before and after them, because their checkers are off
- * while any other fault can have effects.
- */
-export const STANDALONE_PHASES: readonly FaultKind[] = [
-  "pause",
-  "inbound",
-  "flap",
-  "blackout",
-  "update",
-];
 const START_MS = faults.START_MS;
 /** The duration of the phase `lasting`. It's longer than the 6 s that clients may wait. */
 const LASTING_MS = 9000;
@@ -304,6 +294,23 @@ const rows: Phase = {
   },
 };
 
+/** One of the search's incidents happens to one node, or to all, which recover one by one. */
+function incidentPhase(name: FaultKind, incidents: readonly Incident[]): Phase {
+  return {
+    name,
+    begin(cluster, random) {
+      const hasSecond = cluster.nodes.every(({ interfaces }) => interfaces.has(SECOND.interface));
+      const possible = incidents.filter((each) => hasSecond || each.needsSecondNetwork !== true);
+      const incident = pick(random, possible);
+      const isShared = incident.isGlobal !== true && random.next() < 0.5;
+      const nodes = isShared ? cluster.nodes : [pick(random, cluster.nodes)];
+      const [ms, spreadMs] = [100 + 6000 * random.next() ** 2, 4000 * random.next()];
+      for (const { id } of nodes) incident.begin(cluster, id, ms + spreadMs * random.next());
+      return ms + spreadMs + (incident.afterMs ?? 0);
+    },
+  };
+}
+
 const clocks: Phase = {
   name: "clockStep",
   begin(cluster, random) {
@@ -312,7 +319,7 @@ const clocks: Phase = {
     }
     const other = pick(
       random,
-      phases.filter(({ name }) => name !== "clockStep" && !STANDALONE_PHASES.includes(name)),
+      phases.filter(({ name }) => name !== "clockStep"),
     );
     return other.begin(cluster, random);
   },
@@ -338,7 +345,7 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
         isLastResort: random.next() < 0.2,
         isCordoned: random.next() < 0.2,
         isOutdated: random.next() < 0.2,
-        interfaces: random.next() < 0.3 ? [`eth${FIRST_INTERFACE}`] : undefined,
+        interfaces: random.next() < 0.3 ? [`eth${interfaceTo(group)}`] : undefined,
       }));
     cluster.at(at, (now) => {
       for (const row of cluster.rows().filter((row) => row.group === group)) {
@@ -375,4 +382,7 @@ export const phases: readonly Phase[] = [
   api,
   rows,
   clocks,
+  incidentPhase("port", PORT_INCIDENTS),
+  incidentPhase("port", PORT_INCIDENTS),
+  incidentPhase("withdrawal", OBJECT_INCIDENTS),
 ];

@@ -23,15 +23,22 @@ registerHooks({
   },
 });
 const { scenarios } = await import("./scenarios/all.ts");
+const { runCase } = await import("./search/cases.ts");
 
 /**
  * Runs the scenario without the rule. Returns undefined if it fails, which shows that the rule is
  * needed. Otherwise, it returns a message that says what happened instead.
  */
 function problem(): string | undefined {
+  if (!isOff) return `${file} doesn't contain "${code}" any more`;
+  if (rule.scenario.includes("@")) {
+    const failure = runCase(rule.scenario);
+    if (failure === undefined) return `the case "${rule.scenario}" passes without it`;
+    const isCheckFailure = failure.invariant.startsWith("no needless");
+    return isCheckFailure ? undefined : `the code is broken without it: ${failure.message}`;
+  }
   const scenario = scenarios.find(({ name }) => name.includes(rule.scenario));
   if (scenario === undefined) return `there is no scenario "${rule.scenario}"`;
-  if (!isOff) return `${file} doesn't contain "${code}" any more`;
   try {
     for (let seed = 1; seed <= SEEDS; seed++) scenario.run(seed);
   } catch (error) {

@@ -9,11 +9,13 @@ import { Cluster, type ElectorFactory } from "./cluster.ts";
 import { describeEvent } from "./events.ts";
 import type { LinkCounters } from "./links.ts";
 import {
+  addNetworks,
   randomizeArpBehavior,
   failbackOf,
   groupsOf,
   hasSilentNetwork,
   nodesOf,
+  scheduleDrains,
   scheduleFaults,
   scheduleReadiness,
   START_UP_MS,
@@ -42,6 +44,7 @@ export interface RunResult {
   readonly readinessChanges: number;
   readonly virtualMs: Instant;
   readonly moves: number;
+  readonly cuts: number;
   readonly takeovers: number;
   readonly links: LinkCounters;
   readonly unread: number;
@@ -85,11 +88,12 @@ export function runSeed({
   randomizeArpBehavior(cluster, random);
   onStart?.(cluster);
   const groups = groupsOf(random, nodes);
-  for (const row of groups.flat()) cluster.api.upsert(row, 0);
+  for (const row of addNetworks(cluster, random, groups)) cluster.api.upsert(row, 0);
   const starting = cluster.fault("rows", "the cluster starts");
   cluster.at(START_UP_MS - 3000, starting);
   const schedule = scheduleFaults(cluster, random);
   scheduleReadiness(cluster, orderRandom);
+  scheduleDrains(cluster);
   const violation = catchViolation(() => {
     while (cluster.now < schedule.endsAt()) cluster.run(1000);
     cluster.finish();
@@ -104,9 +108,10 @@ export function runSeed({
     groups: groups.length,
     isSilent: cluster.isSilent,
     failback: cluster.failback,
-    readinessChanges: cluster.nodes.flatMap(({ id }) => cluster.api.readinessChanges(id)).length,
+    readinessChanges: cluster.api.readinessChanges,
     virtualMs: cluster.now,
     moves: cluster.counters.moves,
+    cuts: cluster.counters.cuts,
     takeovers: cluster.counters.takeovers,
     links: cluster.network.links.counters,
     unread: cluster.network.unread,
@@ -125,7 +130,7 @@ export function runSeed({
 }
 
 /** Returns the violation that ends the run, if any. Any other error counts as one too. */
-function catchViolation(run: () => void): Violation | undefined {
+export function catchViolation(run: () => void): Violation | undefined {
   try {
     run();
     return undefined;

@@ -1,7 +1,8 @@
-/** Runs seeds and scenarios on several threads. Runs share no state, so any order works. */
+/** Runs seeds, scenarios, and cases on several threads. Runs share no state, so any order works. */
 
 import { Worker } from "node:worker_threads";
 import type { RunResult } from "./run.ts";
+import type { CaseFailure } from "./search/cases.ts";
 
 /** Asks a worker thread to run one random cluster. `elector` names the election to test. */
 export interface SeedJob {
@@ -28,6 +29,18 @@ export interface ScenarioDone {
   readonly job: ScenarioJob;
   /** The message of the scenario's failure. Undefined if it passed. */
   readonly error: string | undefined;
+}
+
+/** Asks a worker thread to run one case of the search. */
+export interface CaseJob {
+  readonly text: string;
+  readonly elector: string;
+}
+
+/** A worker thread's answer to a `CaseJob`. */
+export interface CaseDone {
+  readonly text: string;
+  readonly failure: CaseFailure | undefined;
 }
 
 /**

@@ -1,7 +1,13 @@
 /** This node's claims. Changes are collected, and then published together as one new version. */
 
 import { isDeepStrictEqual } from "node:util";
-import { type Claim, type ClaimsUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
+import {
+  type Claim,
+  type ClaimsUpdate,
+  isLeading,
+  MAX_CLAIMS,
+  type MemberInfo,
+} from "../messages/message.ts";
 
 /** The VIPs that this node claims, and what it publishes about itself. */
 export class OwnClaims {
@@ -36,8 +42,8 @@ export class OwnClaims {
     return this.#version > 0 && (this.#hasNewInfo || this.#changed.size > 0);
   }
 
-  get size(): number {
-    return this.#claims.size;
+  get leadsAny(): boolean {
+    return this.#claims.values().some(isLeading);
   }
 
   get(address: string): Claim | undefined {
@@ -52,6 +58,13 @@ export class OwnClaims {
 
   remove(address: string): void {
     if (this.#claims.delete(address)) this.#changed.add(address);
+  }
+
+  /** Ends the claim on an address that nobody leads. If this node was the last to, it says so. */
+  retire(address: string): void {
+    const claim = this.#claims.get(address);
+    if (claim === undefined || claim.state === "conflict") this.remove(address);
+    else this.set({ address, state: "former", term: claim.term });
   }
 
   /** Changes what this node publishes about itself. Returns true if any value is different now. */

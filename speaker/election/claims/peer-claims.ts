@@ -17,13 +17,8 @@ const MAX_KNOWN_MACS = 50_000;
 export interface PeerClaimsEvents {
   /** A claim on the address has changed. `claim` is undefined if it's gone. */
   claimChanged(address: string, claim: Claim | undefined): void;
-  /** A node has published new info about itself. `wasDead`: it was dead since `before`. */
-  infoChanged(
-    node: string,
-    info: MemberInfo,
-    before: MemberInfo | undefined,
-    wasDead: boolean,
-  ): void;
+  /** A node has published new info about itself. */
+  infoChanged(node: string, info: MemberInfo, before: MemberInfo | undefined): void;
   /** The node has published its info again, and nothing but `hasQuorum` can have changed. */
   quorumChanged(node: string): void;
 }
@@ -104,7 +99,7 @@ export class PeerClaims {
     const expected = { ...before?.info, hasQuorum: info.hasQuorum };
     const isKnown = before?.areClaimsDropped === false && isDeepStrictEqual(expected, info);
     if (isKnown) this.#events.quorumChanged(publisher);
-    else this.#events.infoChanged(publisher, info, before?.info, before?.areClaimsDropped === true);
+    else this.#events.infoChanged(publisher, info, before?.info);
     return true;
   }
 

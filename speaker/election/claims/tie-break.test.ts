@@ -8,6 +8,7 @@ const claim: NodeClaim = { node: "b", state: "leader", hasQuorum: false, term: 5
 test.each<[string, Partial<NodeClaim>, Partial<NodeClaim>]>([
   ["a leader", {}, { state: "releasing", hasQuorum: true, term: 6, node: "a" }],
   ["a pending leader", { state: "pending" }, { state: "releasing", term: 6 }],
+  ["a real claim", {}, { term: 0, hasQuorum: true, node: "a" }],
   ["the quorum", { hasQuorum: true }, { term: 6, node: "a" }],
   ["the higher term", { term: 6 }, { node: "a" }],
   [

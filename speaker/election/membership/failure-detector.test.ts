@@ -295,18 +295,17 @@ describe("a node that is isolated", () => {
     expect(network.runUntil(30_000).deaths).toMatchObject([{ at: 24_020 }]);
   });
 
-  test("gives the others their full time when it receives again", () => {
+  test("gives the ports of the others 3.3 s to return when it receives again", () => {
     const network = isolated().runUntil(3_000);
     network.isBusy = true;
     network.detector.received(3_000);
-    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 3_920, isDown: true }]);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 6_300, isDown: true }]);
   });
 
-  test("gives them one more round the second time, so that rare frames suffice", () => {
-    const network = isolated().runUntil(1_000);
-    network.detector.received(1_000);
-    network.runUntil(3_000).detector.received(3_000);
-    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 3_020, isDown: true }]);
+  test("starts its probes over only once, so that rare frames suffice", () => {
+    const network = isolated();
+    for (let at = 600; at <= 1_800; at += 600) network.runUntil(at).detector.received(at);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 1_420, isDown: true }]);
   });
 });
 

@@ -27,7 +27,7 @@
 
 import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
 import type { Rumor } from "../messages/message.ts";
-import { LEARN_CLAIMS_MS, type Profile, RESTART_TIMEOUT_MS } from "../timing.ts";
+import { LEARN_CLAIMS_MS, type Profile, RECOVERY_MS, RESTART_TIMEOUT_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
 import { MAX_ALL_PAIRS } from "./observers.ts";
 
@@ -106,7 +106,9 @@ export class FailureDetector {
    * for them to declare this node dead.
    */
   #reconnectedAt: Instant | undefined;
-  /** Since when this node has a usable interface. Undefined without one. */
+  /** When this node last missed a member after that isolation. */
+  #missedAt: Instant | undefined;
+  /** Since when this node has a usable interface and its own IP. Undefined without them. */
   #linkSince: Instant | undefined = LONG_AGO;
 
   constructor(options: FailureDetectorOptions) {
@@ -121,11 +123,19 @@ export class FailureDetector {
   }
 
   /**
-   * Whether this node receives no frames, or has only just begun to receive them again, and may
-   * still consider live members dead.
+   * Whether this node receives no frames, or has only just begun to receive them again. Then it
+   * learns the claims of the others, and waits for those whose ports return later than its own.
    */
   isIsolated(now: Instant): boolean {
-    return !this.isReceiving(now) || isWithin(LEARN_CLAIMS_MS, this.#reconnectedAt, now);
+    return (
+      !this.isReceiving(now) ||
+      (this.#isRecovering(now) && isWithin(LEARN_CLAIMS_MS, this.#missedAt, now))
+    );
+  }
+
+  /** A member whose port returns in time is heard up to one probe interval later. */
+  #isRecovering(now: Instant): boolean {
+    return isWithin(RECOVERY_MS + this.#options.profile.probeIntervalMs, this.#reconnectedAt, now);
   }
 
   /** Whether a member's kernel has left a retry unanswered. A busy speaker can't cause that. */
@@ -147,12 +157,12 @@ export class FailureDetector {
    * only for a limited time. Without a link, the fault is its own, so it waits without a limit.
    */
   #mayDeclareDead(since: Instant, now: Instant): boolean {
-    if (this.#linkSince === undefined) return this.isReceiving(now);
+    if (this.isReceiving(now) || this.#linkSince === undefined) return !this.isIsolated(now);
     const deadline = Math.max(since, this.#linkSince) + this.#options.profile.suspicionTimeoutMs;
-    return this.isReceiving(now) || now >= deadline;
+    return now >= deadline;
   }
 
-  /** Records whether this node has any usable interface. */
+  /** Records whether this node has any usable interface, and its own IP address. */
   setLink(hasLink: boolean, now: Instant): void {
     this.#linkSince = hasLink ? (this.#linkSince ?? now) : undefined;
   }
@@ -165,7 +175,9 @@ export class FailureDetector {
     if (!this.isReceiving(now)) {
       for (const probe of this.#probes.values()) this.#restart(probe, now);
       const silentMs = this.#receivedAt === undefined ? 0 : now - this.#receivedAt;
-      if (silentMs >= this.#options.profile.outageMs) this.#reconnectedAt = now;
+      if (silentMs >= this.#options.profile.outageMs) {
+        [this.#reconnectedAt, this.#missedAt] = [now, now];
+      }
     }
     this.#receivedAt = now;
     return this.#reconnectedAt === now;
@@ -263,6 +275,10 @@ export class FailureDetector {
 
   /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
+    const members = this.#options.membership.all();
+    if (this.#isRecovering(now) && members.some(({ state }) => state !== "alive")) {
+      this.#missedAt = now;
+    }
     for (const [node, probe] of this.#probes) {
       const member = this.#options.membership.get(node);
       if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);

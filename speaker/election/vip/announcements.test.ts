@@ -37,7 +37,8 @@ class Node {
   apply(state: VipState, rows: AddressRow[] = [rowOf()], isBlocked = false): VipOutput[] {
     const table = new VipTable();
     const [vip] = rows.flatMap((row) => table.upsert(row));
-    if (vip !== undefined) this.announcements.apply(vip, state, isBlocked);
+    const otherLeader = { node: "b", hasQuorum: true, state: "leader", term: 9 } as const;
+    if (vip !== undefined) this.announcements.apply(vip, state, { isBlocked, otherLeader });
     return this.outputs.splice(0);
   }
 }
@@ -115,11 +116,10 @@ describe("a leader", () => {
     expect(node.own.get(VIP)).toEqual(claim);
   });
 
-  test("withdraws an address that leaves the table", () => {
+  test("stops answering for an address that leaves the table", () => {
     const node = new Node(leader);
     node.announcements.remove(VIP);
     expect(node.outputs).toEqual([{ kind: "lost", address, reason: "Removed" }]);
-    expect(node.own.size).toBe(0);
   });
 });
 

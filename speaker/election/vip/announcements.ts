@@ -6,11 +6,13 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { OwnClaims } from "../claims/own-claims.ts";
+import { PROVISIONAL_TERM } from "../claims/tie-break.ts";
 import type { Answer, LostReason, VipOutput } from "../election-protocol.ts";
-import type { Claim } from "../messages/message.ts";
+import { type Claim, isLeading } from "../messages/message.ts";
 import { isInSubnet, selectInterfaces } from "./interfaces.ts";
 import type { VipState } from "./vip-machine.ts";
 import type { Vip } from "./vip-table.ts";
+import type { VipView } from "./vip-view.ts";
 
 /** An address that this node answers for. */
 interface Answered extends Answer {
@@ -61,16 +63,21 @@ export class Announcements {
   /**
    * Makes this node's answers and claims match the state of the VIP.
    *
-   * @param isBlocked no node has an interface for the VIP, and this node must report the problem
    * @param previous the other node that led the VIP before this state
    */
-  apply(vip: Vip, state: VipState, isBlocked: boolean, previous?: string): void {
+  apply(
+    vip: Vip,
+    state: VipState,
+    view: Pick<VipView, "isBlocked" | "otherLeader">,
+    previous?: string,
+  ): void {
+    const isBlocked = state.kind === "backup" && view.isBlocked;
     const wasLed = [...vip.rows.keys()].some((address) => this.#answered.has(address));
     for (const row of vip.rows.values()) {
       const { address } = row;
       if (state.kind === "leader") {
         const joins = { reason: "GroupMerged", waitsForDataPlane: true } as const;
-        this.#answer(vip, row, wasLed ? joins : state, previous);
+        this.#answer(vip, row, wasLed ? { ...state, ...joins } : state, previous);
       } else if (state.kind === "releasing") {
         this.#handOver(address, state.successor);
       } else if (isBlocked) {
@@ -79,8 +86,9 @@ export class Announcements {
         this.#end(address, lostReasonOf(state));
       }
       const claim = this.#claimOf(address, state);
-      if (claim === undefined) this.#own.remove(address);
-      else this.#own.set(claim);
+      if (claim !== undefined) this.#own.set(claim);
+      else if (view.otherLeader === undefined) this.#own.retire(address);
+      else this.#own.remove(address);
     }
   }
 
@@ -99,16 +107,15 @@ export class Announcements {
     this.#emit(kind === "announce" ? { kind, address, except } : { kind, address });
   }
 
-  /** Stops answering for an address that is no longer a VIP, and drops its claim. */
+  /** Stops answering for an address that is no longer a VIP. */
   remove(address: string): void {
     this.#end(address, "Removed");
-    this.#own.remove(address);
   }
 
   #answer(
     vip: Vip,
     { address, sample }: AddressRow,
-    { reason, waitsForDataPlane }: Pick<Leads, "reason" | "waitsForDataPlane">,
+    { reason, waitsForDataPlane, term }: Extract<VipState, { kind: "leader" }>,
     previous: string | undefined,
   ): void {
     const interfaces = this.interfacesFor(vip, address);
@@ -117,11 +124,12 @@ export class Announcements {
       return;
     }
     // A leader that briefly had no interface for the address has kept its claim, so nothing moved.
-    const hasKeptClaim = this.#blocked.delete(address) && this.#own.get(address) !== undefined;
+    const hasKeptClaim = this.#blocked.delete(address) && isLeading(this.#own.get(address));
     const before = this.#answered.get(address);
     const isPending = before?.isPending ?? waitsForDataPlane;
     const allowsAll = vip.interfacesOf(this.#node) === "all";
-    this.#answered.set(address, { interfaces, allowsAll, isPending, successor: undefined });
+    const answer = { interfaces, allowsAll, isPending, isProvisional: term === PROVISIONAL_TERM };
+    this.#answered.set(address, { ...answer, successor: undefined });
     const leads = { kind: "leads", address, interfaces, waitsForDataPlane: isPending } as const;
     if (before === undefined) {
       const why = hasKeptClaim ? "InterfacesChanged" : reason;
@@ -174,8 +182,6 @@ export class Announcements {
     }
   }
 }
-
-type Leads = Extract<VipOutput, { kind: "leads" }>;
 
 function lostReasonOf(state: VipState): LostReason {
   if (state.kind === "conflict") return "InUse";

@@ -57,6 +57,11 @@ test.each<[string, string, Case]>([
   [
     "from it, if this node has none either",
     "leader a",
+    { leader: unsynced, info: { isSynced: false, hasQuorum: false } },
+  ],
+  [
+    "from it, if this node has a quorum",
+    "nothing",
     { leader: unsynced, info: { isSynced: false } },
   ],
   ["from a member that is a proxy responder", "nothing", { ...byA, mac: macOf("b") }],

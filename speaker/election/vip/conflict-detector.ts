@@ -71,9 +71,10 @@ export class ConflictDetector {
     const { membership, own } = this.#context;
     const node = this.nodeOf(leader.mac);
     const member = membership.get(node);
+    const isConnected = (own.info.hasQuorum || own.info.isSynced) && !this.#context.isIsolated();
     // A leader that reaches neither other speakers nor the API server probably can't serve clients
     // either, although it answers ARP.
-    const isUnable = !leader.hasQuorum && !leader.isSynced && own.info.isSynced;
+    const isUnable = !leader.hasQuorum && !leader.isSynced && isConnected;
     // Ignore a member's proxy responder: this node's own failure detector watches that leader.
     const isProxy = isRunning(member) && named !== undefined && named !== node;
     return isUnable || isProxy ? undefined : { by: "leader", node };

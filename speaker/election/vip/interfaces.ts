@@ -14,6 +14,7 @@ import {
   type MemberInfo,
   type PeerInterface,
 } from "../messages/message.ts";
+import type { Role } from "./preempt-delay.ts";
 
 /**
  * How well a node's interfaces reach the network of a VIP, from best to worst.
@@ -28,6 +29,16 @@ export type InterfaceMatch = "inSubnet" | "routed" | "hostOnly" | "none";
 /** The interfaces that a node's L2Advertisements name, or "all" if they name none. */
 export type InterfaceNames = readonly string[] | "all";
 
+/** An interface of this node, with the marks that `PeerInterface` describes. */
+export interface MarkedInterface extends NetworkInterface, Pick<PeerInterface, "isLost" | "isNew"> {
+  readonly former?: NetworkInterface | undefined;
+}
+
+type Subnets = Partial<Pick<PeerInterface, "addresses" | "hasIpv6">>;
+
+/** The results of `interfacesAs`. `InterfaceMatchCache` needs the same array each time. */
+const byRole = new WeakMap<readonly PeerInterface[], Record<Role, readonly PeerInterface[]>>();
+
 /** The interfaces of a node that announce a VIP, and how well they match it. */
 export interface SelectedInterfaces {
   readonly interfaces: readonly PeerInterface[];
@@ -39,7 +50,7 @@ export interface SelectedInterfaces {
  * Interfaces with addresses and large subnets come first, because they decide about more VIPs.
  */
 export function describeInterfaces(
-  all: readonly NetworkInterface[],
+  all: readonly MarkedInterface[],
 ): Pick<MemberInfo, "interfaces" | "macs"> {
   const interfaces = all
     .filter(({ usable }) => usable)
@@ -51,27 +62,58 @@ export function describeInterfaces(
   return { interfaces, macs: [...macs].slice(0, MAX_INTERFACES) };
 }
 
-function describeInterface(own: NetworkInterface): PeerInterface {
-  const { isHostOnly } = own;
-  const addresses = (isHostOnly === true ? [] : (own.addresses ?? []))
+function describeInterface(own: MarkedInterface): PeerInterface {
+  const { isHostOnly, isLost, isNew, former } = own;
+  return {
+    name: own.name,
+    mac: parseMacAddress(own.mac),
+    ...describeSubnets(own),
+    isSecondary: own.isSecondary === true,
+    ...(isHostOnly && { isHostOnly }),
+    ...(isLost && { isLost }),
+    ...(isNew && { isNew }),
+    ...(former && { former: describeSubnets(former) }),
+  };
+}
+
+function describeSubnets(own: NetworkInterface): Required<Subnets> {
+  const addresses = (own.isHostOnly === true ? [] : (own.addresses ?? []))
     .filter(({ address }) => !isLinkLocal(parseIpAddress(address)))
     .map(({ address, prefixLength }) => ({ address, prefixLength }))
     .sort((a, b) => hostBitsOf(b) - hostBitsOf(a));
   // Each subnet's first address comes first, so that the limit doesn't cut off a whole subnet.
   const firsts = Map.groupBy(addresses, networkOf).values();
   const ordered = new Set([...firsts.flatMap((same) => same.slice(0, 1)), ...addresses]);
-  return {
-    name: own.name,
-    mac: parseMacAddress(own.mac),
-    addresses: [...ordered].slice(0, MAX_SUBNETS),
-    hasIpv6: own.hasIpv6 === true,
-    isSecondary: own.isSecondary === true,
-    ...(isHostOnly && { isHostOnly }),
-  };
+  return { addresses: [...ordered].slice(0, MAX_SUBNETS), hasIpv6: own.hasIpv6 === true };
 }
 
 function hostBitsOf({ address, prefixLength }: OwnAddress): number {
   return (isIpv6(address) ? 128 : 32) - prefixLength;
+}
+
+/**
+ * The interfaces that count for a node in a role. A leader has all links and subnets that it has
+ * had recently, and a successor only those that it has had all the time.
+ */
+export function interfacesAs(role: Role, all: readonly PeerInterface[]): readonly PeerInterface[] {
+  let lists = byRole.get(all);
+  if (lists === undefined) {
+    const backup = all.filter(({ isLost }) => isLost !== true);
+    const successor = backup.filter(({ isNew }) => isNew !== true).map(withLastingSubnets);
+    const leader = all.flatMap((each) =>
+      each.former ? [each, { ...each, ...each.former }] : each,
+    );
+    lists = { leader, successor, backup };
+    byRole.set(all, lists);
+  }
+  return lists[role];
+}
+
+function withLastingSubnets(present: PeerInterface): PeerInterface {
+  const { former } = present;
+  if (former === undefined) return present;
+  const addresses = present.addresses.filter((each) => networksOf(former).has(networkOf(each)));
+  return { ...present, addresses, hasIpv6: present.hasIpv6 && former.hasIpv6 };
 }
 
 /** Selects the interfaces of a node that announce the address, and says how well they match it. */
@@ -107,22 +149,28 @@ export function interfaceInSameNetwork(
   });
 }
 
-/** The interfaces that lead out of the node, by name. */
-export function linksOf(interfaces: readonly PeerInterface[]): Map<string, PeerInterface> {
-  const linked = interfaces.filter(({ isHostOnly }) => isHostOnly !== true);
-  return new Map(linked.map((each) => [each.name, each]));
-}
-
 /** Whether the address is configured on one of the interfaces. */
 export function hasAddress(interfaces: readonly PeerInterface[], address: string): boolean {
   return interfaces.some(({ addresses }) => addresses.some((each) => each.address === address));
 }
 
-/** Whether `a` has an address in a subnet in which `b` has none. */
-export function hasOtherNetwork(a: readonly PeerInterface[], b: readonly PeerInterface[]): boolean {
-  const networksOf = (interfaces: readonly PeerInterface[]): Set<string> =>
-    new Set(interfaces.flatMap(({ addresses }) => addresses.map(networkOf)));
-  return !networksOf(a).isSubsetOf(networksOf(b));
+/** Whether two interfaces are in the same subnets. Having IPv6 counts as one more subnet. */
+export function haveSameSubnets(a: Subnets, b: Subnets): boolean {
+  const differences = networksOf(a).symmetricDifference(networksOf(b));
+  return differences.size === 0 && a.hasIpv6 === b.hasIpv6;
+}
+
+/** Whether a node's interfaces show a change of subnets that they didn't show before. */
+export function haveNewSubnets(
+  before: readonly PeerInterface[],
+  after: readonly PeerInterface[],
+): boolean {
+  const byName = new Map(before.map((each) => [each.name, each]));
+  return after.some((each) => !haveSameSubnets(byName.get(each.name) ?? each.former ?? each, each));
+}
+
+function networksOf({ addresses = [] }: Subnets): Set<string> {
+  return new Set(addresses.map(networkOf));
 }
 
 /** A key for the address's subnet. It's the same text for all addresses of that subnet. */

@@ -7,6 +7,16 @@
 import type { Instant } from "../../state-machine/machine.ts";
 import { MAX_PREEMPT_DELAY_FACTOR } from "../timing.ts";
 
+/**
+ * The role in which a node is compared with others for a VIP. It decides how a change counts whose
+ * delay is still running, so that the change alone moves no VIP.
+ *
+ * - `leader`: the node has the VIP. The better of its former and its present state counts.
+ * - `successor`: the node would take the VIP from a working leader. The worse of the two counts.
+ * - `backup`: the node would take the VIP because nobody has it. Its present state counts.
+ */
+export type Role = "leader" | "successor" | "backup";
+
 interface Wait {
   readonly until: Instant;
   /** Further changes can't extend the wait beyond this time. */

@@ -13,16 +13,7 @@
 import type { Instant } from "../../state-machine/machine.ts";
 import type { MemberInfo } from "../messages/message.ts";
 import { READINESS_DELAY_MS } from "../timing.ts";
-import { PreemptDelay } from "./preempt-delay.ts";
-
-/**
- * The role in which a node is compared with others for a VIP.
- *
- * - `leader`: the node has the VIP.
- * - `successor`: the node would take the VIP from a working leader.
- * - `backup`: the node would take the VIP because nobody has it.
- */
-export type Role = "leader" | "successor" | "backup";
+import { PreemptDelay, type Role } from "./preempt-delay.ts";
 
 /** The two signs from which a speaker concludes that kube-proxy's rules on its node are stale. */
 export type StaleRulesEvidence = Pick<MemberInfo, "isSynced" | "hasLostKubeProxy">;

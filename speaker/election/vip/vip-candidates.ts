@@ -22,10 +22,12 @@ import {
   compareSuitability,
   type Priority,
 } from "../../../lib/placement/order.ts";
+import { beats } from "../claims/tie-break.ts";
 import { isRunning } from "../membership/membership.ts";
 import type { MemberInfo } from "../messages/message.ts";
-import { hasAddress } from "./interfaces.ts";
-import { hasStaleRules, type Role } from "./readiness.ts";
+import { hasAddress, interfacesAs, isInSubnet } from "./interfaces.ts";
+import type { Role } from "./preempt-delay.ts";
+import { hasStaleRules } from "./readiness.ts";
 import type { VipContext } from "./vip-context.ts";
 import type { RankOrder, Vip } from "./vip-table.ts";
 
@@ -60,7 +62,12 @@ export class VipCandidates {
 
   /** Whether this node has an interface on which it could announce the VIP. */
   get hasInterface(): boolean {
-    return this.#interfaceScoreOf(this.#node, this.#context.own.info) > 0;
+    return this.#interfaceScoreOf(this.#node, this.#context.own.info, "leader") > 0;
+  }
+
+  /** Whether this node may keep the VIP if it leads it. For that, it needs no interface. */
+  get isAllowed(): boolean {
+    return this.#priorityOf(this.#node, "leader") !== undefined;
   }
 
   /**
@@ -68,7 +75,7 @@ export class VipCandidates {
    * its speaker isn't shutting down.
    */
   isEligible(node: string): boolean {
-    return this.#priorityOf(node, "successor") !== undefined;
+    return this.#priorityOf(node, "backup") !== undefined;
   }
 
   /** Whether the node is another member, whose speaker runs and may lead the VIP. */
@@ -83,12 +90,12 @@ export class VipCandidates {
    */
   takesOverEarlier(node: string, isInitial: boolean): boolean {
     const { own, membership } = this.#context;
-    const self = this.#priorityOf(this.#node, "backup");
+    const self = this.#priorityInVacancy(this.#node);
     const member = membership.get(node);
     const isStarting = isInitial && member?.isDown === false && this.#isYetToPublish(node);
     if (self === undefined || !(isStarting || isRunning(member))) return false;
     // The interfaces of a starting speaker aren't known yet. They are probably like this node's.
-    const other = this.#priorityOf(node, "backup", isStarting ? own.info : this.#infoOf(node));
+    const other = this.#priorityInVacancy(node, isStarting ? own.info : this.#infoOf(node));
     return other !== undefined && this.#compare(other, self) < 0;
   }
 
@@ -178,78 +185,83 @@ export class VipCandidates {
     return node === this.#node ? own.info : peers.infoOf(node);
   }
 
-  /** The node's priority for the VIP. Undefined if the node isn't eligible. */
+  /**
+   * The priority with which a node competes for a VIP without a leader. The node that led the VIP
+   * last still counts as its leader.
+   */
+  #priorityInVacancy(node: string, info = this.#infoOf(node)): Priority | undefined {
+    const isFormer = node === this.#formerLeader && this.isEligible(node);
+    return this.#priorityOf(node, isFormer ? "leader" : "backup", info);
+  }
+
+  /** The node that says that it led the VIP last. After a split brain, the highest term counts. */
+  get #formerLeader(): string | undefined {
+    const { own, peers } = this.#context;
+    const claims = [...this.#vip.rows.keys()].flatMap((address) => {
+      return [...(peers.on(address) ?? []), [this.#node, own.get(address)] as const];
+    });
+    const former = claims.flatMap(([node, claim]) => {
+      return claim?.state === "former" ? { ...claim, node, hasQuorum: false } : [];
+    });
+    return former.sort((a, b) => (beats(a, b) ? -1 : 1))[0]?.node;
+  }
+
+  /** The node's priority for the VIP. Undefined if the node can't have the role. */
   #priorityOf(node: string, role: Role, info = this.#infoOf(node)): Priority | undefined {
     const candidate = this.#vip.candidateOf(node);
     const isAllowed = (this.#metalLbNode ?? node) === node;
     if (candidate === undefined || info === undefined) return undefined;
     if (info.isStopping || !isAllowed) return undefined;
-    const interfaceScore = this.#interfaceScoreOf(node, info);
-    // A node that has only just lost its IPv6 addresses stays eligible, so that it keeps its VIPs.
-    // Its score of 0 makes it the last choice for a VIP without a leader.
-    if (interfaceScore === 0 && this.#formerScoreOf({ node, interfaceScore }) === 0) {
-      return undefined;
-    }
+    const interfaceScore = this.#interfaceScoreOf(node, info, role);
+    // A node that has only just lost its link or its IPv6 addresses is the last choice.
+    const hasInterface = interfaceScore > 0 || this.#interfaceScoreOf(node, info, "leader") > 0;
+    if (!hasInterface && role !== "leader") return undefined;
     const isReady = this.#context.readiness.countsAsReady(node, role, info);
     const isCordoned = candidate.isCordoned === true && info.ignoresCordon !== true;
     return { ...candidate, interfaceScore, isReady, isCordoned, isLeader: role === "leader" };
   }
 
-  /**
-   * The priority with which a node competes against a working leader. It leaves out the advantages
-   * that don't justify a move yet, such as a link or an address that the node has only just got.
-   */
+  /** The priority with which a node competes against a leader, which may no longer be allowed. */
   #priorityAgainst(leader: Priority | undefined, node: string): Priority | undefined {
-    const priority = this.#priorityOf(node, "successor");
-    const info = this.#infoOf(node);
-    if (leader === undefined || priority === undefined || info === undefined) return priority;
+    if (leader === undefined) return this.#priorityOf(node, "backup");
+    const published = this.#infoOf(node);
+    if (published === undefined) return undefined;
+    // A leader without its link can't serve, so it doesn't wait for another node's new addresses.
+    const info = this.#hasLostLink(leader) ? withoutFormerSubnets(published) : published;
+    const priority = this.#priorityOf(node, "successor", info);
+    if (priority === undefined) return undefined;
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
     // advantage for a node whose own rules are stale too.
     const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));
-    // The node's lead in the interface score counts only as far as it isn't new: a new link gives
-    // no lead at all, and a change of subnets none beyond the one that the node had before.
-    const advantage = Math.min(
-      priority.interfaceScore - leader.interfaceScore,
-      this.#context.newLinks.isPending(node) ? 0 : Infinity,
-      this.#formerAdvantage(priority, leader),
-    );
-    const competing = { ...priority, isReady, interfaceScore: leader.interfaceScore + advantage };
+    const competing = { ...priority, isReady };
     // Against a node that may fail to forward too, the leader counts as Ready. Otherwise, a
     // preference would move the VIP from one broken node to another.
     const isWorse = !isReady && compareSuitability(competing, { ...leader, isReady: true }) > 0;
     return isWorse ? undefined : competing;
   }
 
-  /**
-   * By how much the node's interface score exceeded the leader's before the recent changes of their
-   * subnets. Infinite if the leader has lost its link to the VIP's subnet, because it may no longer
-   * reach the clients.
-   */
-  #formerAdvantage(priority: Priority, leader: Priority): number {
-    const interfaces = this.#context.subnetChanges.of(leader.node)?.lostLinks;
-    const lostScore =
-      interfaces === undefined ? 0 : this.#interfaceScoreOf(leader.node, { interfaces });
-    if (lostScore >= INTERFACE_SCORES.inSubnet) return Infinity;
-    return this.#formerScoreOf(priority) - this.#formerScoreOf(leader);
-  }
-
-  /** The node's interface score before the recent changes of its subnets. */
-  #formerScoreOf({ node, interfaceScore }: Pick<Priority, "node" | "interfaceScore">): number {
-    const change = this.#context.subnetChanges.of(node);
-    return change === undefined ? interfaceScore : this.#interfaceScoreOf(node, change);
+  /** Whether the leader is this node, and has lost its link to the VIP's subnet. */
+  #hasLostLink({ node, interfaceScore }: Priority): boolean {
+    if (node !== this.#node || interfaceScore >= INTERFACE_SCORES.inSubnet) return false;
+    return this.#context.lostLinks().some((link) => isInSubnet(link, this.#vip.name));
   }
 
   /** How well the node's interfaces reach the VIP's network. 0 if none of them can announce it. */
-  #interfaceScoreOf(node: string, { interfaces }: Pick<MemberInfo, "interfaces">): number {
+  #interfaceScoreOf(node: string, info: MemberInfo, role: Role): number {
     const { interfaceMatches } = this.#context;
+    const interfaces = interfacesAs(role, info.interfaces);
     let sum = 0;
     for (const row of this.#vip.rows.values()) {
       const match = interfaceMatches.of(interfaces, row, this.#vip.interfacesOf(node));
-      const isOwn = match !== "none" && hasAddress(interfaces, row.address);
+      const isOwn = match !== "none" && hasAddress(info.interfaces, row.address);
       sum += INTERFACE_SCORES[isOwn ? "own" : match];
     }
     return sum;
   }
+}
+
+function withoutFormerSubnets(info: MemberInfo): MemberInfo {
+  return { ...info, interfaces: info.interfaces.map((each) => ({ ...each, former: undefined })) };
 }
 
 /**

@@ -18,6 +18,8 @@ const HEALTHY: View = {
   otherLeader: undefined,
   hasQuorum: true,
   isEligible: true,
+  isAllowed: true,
+  wasWithdrawn: false,
   whyIneligible: "NotEligible",
   isIsolated: false,
   isInMinority: false,
@@ -270,9 +272,12 @@ describe("a leader", () => {
   });
 
   test("13. steps down if no node is eligible", () => {
-    expect(evaluate(leader, { isEligible: false, whyIneligible: "Stopping" })).toEqual({
-      state: { kind: "backup", lost: "Stopping" },
-    });
+    const view = { isEligible: false, isAllowed: false, whyIneligible: "Stopping" } as const;
+    expect(evaluate(leader, view)).toEqual({ state: { kind: "backup", lost: "Stopping" } });
+  });
+
+  test("13. stays if it only lacks an interface, and no node is eligible", () => {
+    expect(evaluate(leader, { isEligible: false })).toEqual({ state: leader });
   });
 
   test("14. confirms a provisional claim when it's no longer isolated", () => {
@@ -348,6 +353,11 @@ describe("a leader", () => {
     const event = { kind: "liveLeader", mac: "host" } as const;
     expect(react(leader, { ...event, yields: true })).toEqual({ state: conflict });
     expect(react(leader, { ...event, yields: false })).toEqual({ state: leader });
+  });
+
+  test("16. yields a provisional claim to any live leader while it's isolated", () => {
+    const event = { kind: "liveLeader", mac: "host", yields: false } as const;
+    expect(react({ ...leader, term: 0 }, event, { isIsolated: true })).toEqual({ state: conflict });
   });
 
   test("17. defends the VIP at most every 3 s", () => {

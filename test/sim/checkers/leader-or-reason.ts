@@ -4,6 +4,7 @@ import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { nodeIdOf } from "../events.ts";
+import type { NodeFacts } from "../history.ts";
 
 /** The longest time for which a VIP may have neither a leader nor a published reason. */
 export const EXPLAINED_WITHIN_MS = 10_000;
@@ -37,6 +38,10 @@ export class LeaderOrReasonChecker implements Checker {
 function isUnexplained(cluster: ClusterState, { address, candidates }: AddressRow): boolean {
   if (cluster.leaders(address).size > 0 || cluster.answers(address).size > 0) return false;
   if (cluster.nodes.some(({ explainedVips }) => explainedVips.has(address))) return false;
+  // A leader whose speaker restarts publishes its reason again when it's back.
+  const isRestarting = ({ stopReason, isAbandoned }: NodeFacts): boolean =>
+    stopReason === "update" && !isAbandoned;
+  if (cluster.history.present.nodes.some(isRestarting)) return false;
   return candidates.some(({ node }) => {
     const id = nodeIdOf(node);
     return cluster.nodes[id]?.isSettled === true && cluster.hasCurrentView(id);

@@ -1,136 +1,132 @@
 /**
- * The checker for the priority of the nodes. It implements the order in
+ * The priority of the nodes, from their true state. It implements the order in
  * docs/contributing/leadership.md a second time, so that it doesn't share the mistakes of the
  * speakers' comparator.
  */
 
+import { isIpv6 } from "../../../lib/net/ip-address.ts";
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { rank } from "../../../lib/placement/rank.ts";
-import { HANDOVER_MS, READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
+import { isInSubnet } from "../../../speaker/election/vip/interfaces.ts";
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName } from "../events.ts";
+import type { Moment } from "../history.ts";
+import { STATED_MS } from "./stated-times.ts";
+
+/** How well a node's interfaces reach the network of an address, which is key 1. */
+export const MATCH = { none: 0, routed: 1, inSubnet: 10, own: 100 } as const;
 
 /**
- * The time after which a change of a Node's readiness must have moved its VIPs. A pause or another
- * handover can come on top of the speakers' own delay.
+ * Key 1 of a node: the sum of its `MATCH` for all addresses that move together with this one.
+ *
+ * @param needsLink if false, an interface counts with its addresses although it has no carrier
  */
-const COUNTS_AFTER_MS = READINESS_DELAY_MS + 2 * HANDOVER_MS;
+export function interfaceKey(
+  moment: Moment,
+  id: NodeId,
+  { group, candidates }: AddressRow,
+  needsLink = true,
+): number {
+  const named = candidates.find(({ node }) => node === nodeName(id))?.interfaces;
+  const links = moment.node(id).links.filter(({ name, carrier, noArp, master }) => {
+    return (
+      (carrier || !needsLink) && !noArp && master === undefined && named?.includes(name) !== false
+    );
+  });
+  const matchOf = ({ address }: AddressRow): number => {
+    const capable = links.filter(({ addresses = [] }) => {
+      return !isIpv6(address) || addresses.some((own) => isIpv6(own.address));
+    });
+    const own = capable.flatMap(({ addresses = [] }) => addresses);
+    if (capable.length === 0) return MATCH.none;
+    if (own.some((each) => each.address === address)) return MATCH.own;
+    const isInside = named !== undefined || isInSubnet({ addresses: own }, address);
+    return isInside ? MATCH.inSubnet : MATCH.routed;
+  };
+  const rows = moment.facts.rows.filter((row) => row.group === group);
+  return rows.map(matchOf).reduce((sum, match) => sum + match, 0);
+}
 
-/** Checks at the end of a run that no VIP has a candidate that should have preempted its leader. */
+/**
+ * Compares a node with the leader by the keys that come from the configuration, which are 2, 4, 5,
+ * and 6. Positive if the node has the higher priority, and 0 unless both are candidates.
+ */
+export function compareConfiguration(row: AddressRow, id: NodeId, leader: NodeId): number {
+  const [keys, leaderKeys] = [id, leader].map((each) => {
+    const candidate = row.candidates.find(({ node }) => node === nodeName(each));
+    if (candidate === undefined) return undefined;
+    const { isLastResort, isCordoned, score, sharedIpPenalty = 0 } = candidate;
+    return [-sharedIpPenalty, Number(!isLastResort), Number(!isCordoned), score];
+  });
+  if (keys === undefined || leaderKeys === undefined) return 0;
+  return keys.map((key, index) => key - (leaderKeys[index] ?? 0)).find(Boolean) ?? 0;
+}
+
+/** Whether the node comes before the leader by MetalLB's hash, which is key 9. */
+export function ranksBefore(
+  { group, candidates }: AddressRow,
+  id: NodeId,
+  leader: NodeId,
+): boolean {
+  const pair = candidates.filter(({ node }) => node === nodeName(id) || node === nodeName(leader));
+  return id !== leader && rank(group, pair)[0] === nodeName(id);
+}
+
+/**
+ * Checks at the end of a run that the addresses of each group have one leader, and that no node
+ * should have preempted it. It skips the nodes whose interfaces or readiness changed recently.
+ */
 export class PriorityChecker implements Checker {
   readonly invariant = "the first node in the order leads in the end";
   /** Number of checked leaders. */
   checks = 0;
 
   end(cluster: ClusterState): void {
-    for (const row of cluster.rows()) {
-      for (const leader of cluster.leaders(row.address)) {
-        this.checks += 1;
-        const first = cluster.nodes.find(({ id }) => mustPreempt(cluster, row, id, leader));
-        if (first === undefined) continue;
-        cluster.fail(
-          this.invariant,
-          `${nodeName(leader)} leads ${row.address} instead of ${first.name}`,
-        );
-      }
+    for (const rows of Map.groupBy(cluster.rows(), ({ group }) => group).values()) {
+      const [row] = rows;
+      const [leader, second] = new Set(
+        rows.flatMap(({ address }) => [...cluster.leaders(address)]),
+      );
+      if (row === undefined || leader === undefined) continue;
+      this.checks += 1;
+      const first =
+        second ?? cluster.nodes.find(({ id }) => mustPreempt(cluster, row, id, leader))?.id;
+      if (first === undefined) continue;
+      cluster.fail(
+        this.invariant,
+        `${nodeName(leader)} leads ${row.group}, not only ${nodeName(first)}`,
+      );
     }
   }
 }
 
-/**
- * Whether the node should have taken the VIP from the leader by now. A NotReady leader loses for
- * that reason only if its kube-proxy rules are stale, the other node is Ready and its rules
- * aren't stale, and the change of readiness isn't recent.
- */
-function mustPreempt(
-  cluster: ClusterState,
-  row: AddressRow,
-  node: NodeId,
-  leader: NodeId,
-): boolean {
-  const { api, now } = cluster;
-  const isRecent = (id: NodeId): boolean => {
-    const last = api.readinessChanges(id).at(-1);
-    return last !== undefined && now - Math.max(last, api.listedAt(leader)) < COUNTS_AFTER_MS;
+function mustPreempt(cluster: ClusterState, row: AddressRow, id: NodeId, leader: NodeId): boolean {
+  const { history, now, failback } = cluster;
+  const { present } = history;
+  const hasChanged = (moment: Moment): boolean =>
+    [id, leader].some((each) => {
+      const [then, today] = [moment.node(each), present.node(each)];
+      const isAffected = !then.isReady || !today.isReady;
+      const differs = (["isReady", "hasStaleRules", "hasSpeaker"] as const).some((fact) => {
+        return then[fact] !== today[fact];
+      });
+      return then.links !== today.links || (isAffected && differs);
+    });
+  if (!present.speakerWorks(id) || !present.isEligible(id, row.address)) return false;
+  if (!present.isEligible(leader, row.address)) return true;
+  const isAhead = (): boolean => {
+    const [node, leading] = [present.node(id), present.node(leader)];
+    const isLeaderStale = !leading.isReady && leading.hasStaleRules;
+    if (!node.isReady || (isLeaderStale && node.hasStaleRules)) return false;
+    const byRank = failback === "rank" && ranksBefore(row, id, leader);
+    const isSameShare = row.candidates.every(({ sharedIpPenalty = 0 }) => sharedIpPenalty === 0);
+    const difference =
+      interfaceKey(present, id, row) - interfaceKey(present, leader, row) ||
+      Number(isLeaderStale && isSameShare) ||
+      compareConfiguration(row, id, leader) ||
+      Number(byRank);
+    return difference > 0;
   };
-  const isLeaderReady = api.isReady(leader) || isRecent(leader) || !api.hasStaleRules(leader);
-  const isReady =
-    api.isReady(node) && !isRecent(node) && (isLeaderReady || !api.hasStaleRules(node));
-  return (
-    cluster.nodes[node]?.isSettled === true &&
-    comesBefore(
-      row,
-      { id: node, isReady },
-      { id: leader, isReady: isLeaderReady || !isReady },
-      cluster.failback === "rank",
-    )
-  );
-}
-
-/**
- * Whether the node's priority allows it to take the VIP from a live leader, long after the last
- * fault. That happens with `failback: rank`, when the delay after a change of readiness ends, and
- * if a preferred node had no speaker at the last handover.
- */
-export function mayPreempt(
-  cluster: ClusterState,
-  address: string,
-  node: NodeId,
-  leader: NodeId,
-): boolean {
-  const { api, now } = cluster;
-  const row = cluster.row(address);
-  const hasChanged = (id: NodeId): boolean =>
-    // The nodes' clocks can be a little fast.
-    api.readinessChanges(id).some((at) => now - at > 0.999 * READINESS_DELAY_MS);
-  // A Node that flaps can change again during the handover.
-  const isChanging = (id: NodeId): boolean =>
-    api.readinessChanges(id).some((at) => now - at < HANDOVER_MS);
-  // Most VIPs of a run are in their first minute, so a Node that is Ready again gets them by rank.
-  const byRank = cluster.failback === "rank" || hasChanged(node);
-  const counts = api.hasStaleRules(leader) && (byRank || hasChanged(leader));
-  return (
-    row !== undefined &&
-    comesBefore(
-      row,
-      { id: node, isReady: api.isReady(node) || isChanging(node) },
-      { id: leader, isReady: !counts || (api.isReady(leader) && !isChanging(leader)) },
-      byRank,
-    )
-  );
-}
-
-interface Contender {
-  readonly id: NodeId;
-  readonly isReady: boolean;
-}
-
-/**
- * Whether the node has a higher priority for the VIP than its leader.
- *
- * @param byRank if true, MetalLB's hash decides between equal nodes. Otherwise, the leader stays.
- */
-function comesBefore(
-  { group, candidates }: AddressRow,
-  node: Contender,
-  leader: Contender,
-  byRank: boolean,
-): boolean {
-  const ranked = byRank ? rank(group, candidates) : [];
-  const [keys, leaderKeys] = [node, leader].map(({ id, isReady }) => {
-    const candidate = candidates.find((each) => each.node === nodeName(id));
-    if (candidate === undefined) return undefined;
-    const { interfaces, isLastResort, isCordoned, score, sharedIpPenalty = 0 } = candidate;
-    const suitability = [
-      interfaces !== undefined,
-      -sharedIpPenalty,
-      isReady,
-      !isLastResort,
-      !isCordoned,
-    ];
-    return [...suitability.map(Number), score, -ranked.indexOf(candidate.node)];
-  });
-  if (keys === undefined || leaderKeys === undefined) return keys !== undefined;
-  const differences = keys.map((key, index) => key - (leaderKeys[index] ?? 0));
-  return (differences.find((difference) => difference !== 0) ?? 0) > 0;
+  const since = now - STATED_MS.readiness - 2 * STATED_MS.handover;
+  return isAhead() && !history.lasted(0, since, hasChanged);
 }

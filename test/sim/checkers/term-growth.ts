@@ -3,7 +3,7 @@
  * number that decides between two claims.
  */
 
-import { PROVISIONAL_TERM } from "../../../speaker/election/vip/vip-machine.ts";
+import { PROVISIONAL_TERM } from "../../../speaker/election/claims/tie-break.ts";
 import { ClaimDecoder } from "../claim-decoder.ts";
 import type { Checker, FaultKind, ClusterState } from "../cluster-state.ts";
 import type { SimEvent } from "../events.ts";
@@ -20,6 +20,7 @@ const HARMLESS: readonly FaultKind[] = [
   "apiHung",
   "apiLag",
   "rows",
+  "withdrawal",
 ];
 /** The age at which all nodes know a claim, if the network works. */
 const KNOWN_AFTER_MS = 1000;

@@ -5,7 +5,7 @@
 import { strict as assert } from "node:assert";
 import type { ElectionOutput, Elector } from "../../../speaker/election/election-protocol.ts";
 import { Election } from "../../../speaker/election/election.ts";
-import { LINK_DELAY_MS, SLOW_PROBE_INTERVAL_MS } from "../../../speaker/election/timing.ts";
+import { RECOVERY_MS, SLOW_PROBE_INTERVAL_MS } from "../../../speaker/election/timing.ts";
 import type { ElectorFactory } from "../cluster.ts";
 import { macOf, type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
@@ -128,6 +128,7 @@ const otherKey: Scenario = {
     key = 2;
     for (const { id } of fixture.cluster.nodes) {
       faults.restart(fixture.cluster, id, 1500, "update");
+      fixture.cluster.node(id).key = key;
       withOneAnswer(fixture, 12_000);
     }
     fixture.untilLed(1);
@@ -445,7 +446,7 @@ const publicInterface: Scenario = {
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 4, groups: 0, elector });
     addSecondNetwork(fixture, [0, 1, 2, 3]);
-    fixture.run(LINK_DELAY_MS);
+    fixture.run(RECOVERY_MS);
     const before = fixture.leaderByVip();
     const node = fixture.cluster.node(fixture.anyLeader());
     const unplugged = fixture.cluster.fault("flap", "the public interface of a node");

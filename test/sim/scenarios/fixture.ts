@@ -9,7 +9,8 @@ import type { LeadReason } from "../../../speaker/election/election-protocol.ts"
 import { type Profile, PROFILES } from "../../../speaker/election/timing.ts";
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import { allCheckers } from "../checkers/all.ts";
-import { SERVED_WITHIN_MS, whyUnreachable } from "../checkers/reachability.ts";
+import { whyUnreachable } from "../checkers/no-needless-outage.ts";
+import { STATED_MS } from "../checkers/stated-times.ts";
 import { Cluster, type ClusterOptions, type ElectorFactory } from "../cluster.ts";
 import { electors } from "../electors.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
@@ -162,7 +163,7 @@ export class Fixture {
   }
 
   /** Runs the cluster for `withinMs`, and then fails unless clients reach every VIP for `forMs`. */
-  expectServed(withinMs = SERVED_WITHIN_MS, forMs = 4_000): void {
+  expectServed(withinMs: number = STATED_MS.service, forMs = 4_000): void {
     this.run(withinMs);
     for (let passed = 0; passed <= forMs; passed += 50) {
       for (const row of this.cluster.rows()) {
@@ -190,7 +191,7 @@ export class Fixture {
 
   /** Makes these Nodes NotReady, and all others Ready. */
   setNotReady(...nodes: NodeId[]): void {
-    this.cluster.api.broadcast({ kind: "notReady", nodes: nodes.map(nodeName) }, this.cluster.now);
+    this.cluster.api.setNotReady(nodes, this.cluster.now);
   }
 
   /** Stops kube-proxy on these nodes. Its rules stay, so the nodes still forward traffic. */

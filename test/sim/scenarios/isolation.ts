@@ -19,6 +19,9 @@ import { withTwoInterfaces } from "./subnets.ts";
  */
 const LAST_NODE_MS = 4_600;
 
+/** The time that a node gets after an isolation, in which it waits 3.3 s for a missing member. */
+const RECOVERED_MS = 3_700;
+
 /** Fails unless the router's ARP cache has the leader of each VIP. */
 function expectRouterKnowsLeaders(fixture: Fixture, when: string): void {
   const { network, gateway } = fixture.cluster;
@@ -177,7 +180,7 @@ const hiccupDuringFailover: Scenario = {
       for (const id of allNodes(fixture)) {
         cluster.at(cluster.now + 2_000, faults.unplug(cluster, id, { carrier: true }));
       }
-      fixture.expectServed(3_700, 0);
+      fixture.expectServed(2_000 + RECOVERED_MS, 0);
     }
   },
 };
@@ -252,7 +255,8 @@ const movedCable: Scenario = {
     cluster.node(2).setCarrier(false, cluster.now);
     fixture.run(10_000);
     cluster.node(2).setCarrier(true, cluster.now, SECOND.interface);
-    fixture.expectServed(LAST_NODE_MS);
+    fixture.run(LAST_NODE_MS);
+    expectRouterKnowsLeaders(fixture, "after the takeover");
   },
 };
 
@@ -324,7 +328,7 @@ const diesDuringReboot = [2, 3].map((nodes): Scenario => ({
     faults.blackout(fixture.cluster, 40_000);
     for (const id of allNodes(fixture).slice(1)) faults.powerOffForGood(fixture.cluster, id);
     fixture.run(40_000);
-    fixture.expectServed(1_700);
+    fixture.expectServed(RECOVERED_MS);
   },
 }));
 
@@ -381,7 +385,7 @@ const replacementDies: Scenario = {
     fixture.run(6_000);
     faults.powerOffForGood(cluster, 1);
     plugIn();
-    fixture.run(2_000);
+    fixture.run(RECOVERED_MS);
     expectRouterKnowsLeaders(fixture, "after the isolation");
   },
 };

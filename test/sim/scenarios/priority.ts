@@ -87,7 +87,7 @@ const preferredLinkFlaps: Scenario = {
       const plugIn = faults.unplug(fixture.cluster, leader, { carrier: true });
       assert.ok(fixture.outageMs(downMs) <= 1_350);
       plugIn();
-      assert.ok(fixture.outageMs(3_000) <= 350);
+      assert.ok(fixture.outageMs(3_500) <= 350);
       assert.equal(fixture.anyLeader(), leader);
     }
   },

@@ -96,7 +96,7 @@ const flap: Scenario = {
 };
 
 /** A leader loses the other nodes for 4 s, but still reaches the gateway and the client. */
-export const partitionedWithGateway: Scenario = {
+const partitionedWithGateway: Scenario = {
   name: "a partitioned node that reaches its gateway serves its side, and yields afterwards",
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 5, groups: 20, elector });

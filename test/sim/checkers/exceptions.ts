@@ -1,0 +1,235 @@
+/**
+ * The exceptions to the two promises: faults that a speaker can't tell from harmless ones. The
+ * checkers allow nothing else. docs/contributing/availability.md shows this list.
+ */
+
+import type { Instant } from "../../../speaker/state-machine/machine.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { TICK_MS } from "../cluster.ts";
+import type { NodeId, SimEvent } from "../events.ts";
+import type { History, Moment, NodeFacts } from "../history.ts";
+import { interfaceTo } from "../interfaces.ts";
+import type { HostId } from "../links.ts";
+import { interfaceKey, ranksBefore } from "./priority.ts";
+import { STATED_MS } from "./stated-times.ts";
+
+/** A leader that stalls, and has lost its quorum by that, takes this long to defend a VIP. */
+const MISLED_MS = 1_500;
+
+/** A connection that was cut, and what the checkers need to judge that. */
+export interface Cut extends Extract<SimEvent, { kind: "cut" }> {
+  readonly cluster: ClusterState;
+  readonly history: History;
+  /** What has ended before this time can't be the reason for the cut. */
+  readonly since: Instant;
+}
+
+/** A client that isn't served, although a node could serve it. */
+export interface Outage {
+  readonly cluster: ClusterState;
+  readonly moment: Moment;
+  readonly address: string;
+  readonly client: HostId;
+  /** For how long the client hasn't been served, since the last change at the most. */
+  readonly ms: number;
+}
+
+/** An event in which Herald may cut a connection, or leave a client unserved for longer. */
+export interface Exception {
+  readonly event: string;
+  /** The most that clients lose. */
+  readonly bound: string;
+  /** What MetalLB does in the same event. */
+  readonly metalLb: string;
+  readonly allowsCut?: (cut: Cut) => boolean;
+  readonly allowsOutage?: (outage: Outage) => boolean;
+}
+
+export const EXCEPTIONS: readonly Exception[] = [
+  {
+    event: "A speaker starts, and no other one can tell it who leads",
+    bound: "Each VIP goes to its first node in rank",
+    metalLb: "Keeps each VIP on that node anyway",
+    allowsCut: followsAmnesia,
+  },
+  {
+    event: "A VIP is withdrawn while its leader is away or lacks the API server",
+    bound: "The VIP moves once",
+    metalLb: "Moves it, and later moves it back",
+    allowsCut: returnsWithoutLeader,
+  },
+  {
+    event: "A node has received nothing for 4 s, and its announcement reaches the clients",
+    bound: "One gratuitous ARP, which the leader undoes in 1.5 s, or a minute if frames are lost",
+    metalLb: "Announces all VIPs for 5 s",
+    allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
+    allowsOutage: isMisled,
+  },
+  {
+    event: "Two nodes take a VIP at once, because one lacks the API server, messages, or CPU time",
+    bound: "The connections of the first 6 s",
+    metalLb: "Both nodes answer while they disagree",
+    allowsCut: isRace,
+  },
+  {
+    event: "All nodes lose a network while one of their speakers is paused or starts",
+    bound: "The VIPs move as if only their leaders had lost it",
+    metalLb: "Moves the VIPs of that speaker if it's away for long",
+    allowsCut: hasMissedSharedLoss,
+  },
+  {
+    event: "Another host has the address, or announces it",
+    bound: "As long as it has the address, and a minute after an announcement",
+    metalLb: "Competes with that host",
+    allowsCut: ({ cluster, address }) => isForeign(cluster, address),
+    allowsOutage: ({ cluster, address }) => isForeign(cluster, address),
+  },
+  {
+    event: "The leader's speaker restarts, and a hypervisor filters the proxy responder's replies",
+    bound: "New clients wait for up to 20 s",
+    metalLb: "Moves the VIP, and later moves it back",
+    allowsOutage: ({ cluster, moment }) =>
+      cluster.network.arp.filtersSpoofing &&
+      moment.nodes.some(({ stopReason, isAbandoned }) => stopReason !== undefined && !isAbandoned),
+  },
+  {
+    event: "A client can't reach the leader, but the other speakers can, and see no lost link",
+    bound: "As long as that lasts, and a minute more. The connection test reports it",
+    metalLb: "The same, without a report",
+    allowsOutage: (outage) => isUnnoticed(outage) || hasMissedAnnouncements(outage),
+  },
+  {
+    event: "The leader answers ARP but drops IP, and no other node has a quorum or the API server",
+    bound: "None",
+    metalLb: "Both nodes answer",
+    allowsOutage: isUndecidable,
+  },
+];
+
+function followsAmnesia({ history, at, address, from, to }: Cut): boolean {
+  const isAlone = (moment: Moment): boolean =>
+    moment.nodes.some(({ id, isStarting }) => {
+      const tells = (other: NodeFacts): boolean =>
+        moment.speakerWorks(other.id) && moment.exchangeMessages(id, other.id);
+      return isStarting && !moment.nodes.some(tells);
+    });
+  const row = history.present.row(address);
+  const byRank = row !== undefined && ranksBefore(row, to, from);
+  const since = at - (byRank ? STATED_MS.newVip : 0) - STATED_MS.service;
+  const firstAt = history
+    .spans(0, ({ nodes }) => nodes.some((node) => node.hasSpeaker))
+    .at(-1)?.from;
+  return history.spans(since, isAlone).some((span) => span.from >= (firstAt ?? Infinity));
+}
+
+function returnsWithoutLeader({ history, since, address, from, to }: Cut): boolean {
+  const isAway = (moment: Moment): boolean =>
+    !moment.speakerWorks(from) || !moment.canTalk(from, to);
+  const missesIt = (moment: Moment): boolean =>
+    [from, to].some((id) => !moment.node(id).isWatching || !moment.node(id).isOn);
+  return history
+    .spans(since, (moment) => moment.row(address) === undefined)
+    .some((span) => history.lasted(0, span.to, isAway) || history.lasted(0, span.from, missesIt));
+}
+
+function hasAnnouncedBlindly(
+  { cluster, history, since, client, address }: Cut,
+  id: NodeId,
+): boolean {
+  const network = interfaceTo(address);
+  const tookAt = cluster.nodes[id]?.tookAt(address) ?? 0;
+  const isBlind = (moment: Moment): boolean =>
+    !moment.receives(id) && moment.linkTo(id, address)?.carrier === true;
+  const { facts } = history.at(tookAt + TICK_MS);
+  const isHeard =
+    history.at(tookAt + TICK_MS).isAttached(id, network) && !facts.links.isBlocked(id, client);
+  return history.spans(since, isBlind).some(({ from, to }) => {
+    const isLong = to - from > STATED_MS.silence - 2 * TICK_MS;
+    return isHeard && isLong && tookAt > from && tookAt < to + STATED_MS.recovery;
+  });
+}
+
+function isMisled({ cluster, ms }: Outage): boolean {
+  const { history, now } = cluster;
+  const isAnyBlind = (moment: Moment): boolean =>
+    moment.nodes.some(({ id }) => !moment.receives(id));
+  const isUnreliable = (moment: Moment): boolean =>
+    isAnyBlind(moment) && moment.nodes.some(({ isLossy }) => isLossy);
+  return (
+    (ms < MISLED_MS && isAnyBlind(history.present)) ||
+    history.lasted(0, now - STATED_MS.refresh, isUnreliable)
+  );
+}
+
+function isRace({ cluster, history, at, openedAt, from, to, address }: Cut): boolean {
+  const isHindered = (moment: Moment): boolean =>
+    !moment.exchangeMessages(from, to) ||
+    [from, to].some((id) => {
+      const { isWatching, isSlow, isPaused, isAwake } = moment.node(id);
+      return !isWatching || isSlow || isPaused || !isAwake;
+    });
+  const since = openedAt - STATED_MS.skew;
+  const isSplit = cluster.leaders(address).size > 1 || at - openedAt < STATED_MS.skew;
+  return isSplit && at - openedAt < STATED_MS.service && history.lasted(0, since, isHindered);
+}
+
+function hasMissedSharedLoss({ history, since, address }: Cut): boolean {
+  const isDark = (moment: Moment): boolean =>
+    !moment.nodes.some(({ id }) =>
+      moment.clients.some((client) => moment.isBetween(id, client, address)),
+    );
+  const isAbsent = ({ nodes }: Moment): boolean =>
+    nodes.some(
+      ({ isOn, isAwake, isPaused, isStarting }) => isOn && (!isAwake || isPaused || isStarting),
+    );
+  return history.spans(since, isDark).some(({ from, to }) => {
+    return history.spans(from, isAbsent).some((span) => span.from < to + STATED_MS.recovery);
+  });
+}
+
+function hasMissedAnnouncements({ cluster, address, client }: Outage): boolean {
+  const { history, now, gateway } = cluster;
+  return [...cluster.leaders(address)].some((leader) => {
+    const isUnheard = (moment: Moment): boolean =>
+      moment.linkTo(leader, address)?.carrier === true &&
+      moment.receives(leader) &&
+      !moment.areLinked(leader, client, interfaceTo(address));
+    return client === gateway && history.lasted(0, now - STATED_MS.refresh, isUnheard);
+  });
+}
+
+function isForeign({ network, now }: ClusterState, address: string): boolean {
+  const { foreignIps, forgedAt } = network.arp;
+  const hasOwner = network.hasHost(address) || foreignIps.values().some((own) => own.has(address));
+  return hasOwner || now - (forgedAt.get(address) ?? -Infinity) < STATED_MS.refresh;
+}
+
+function isUnnoticed({ cluster, moment, address, client, ms }: Outage): boolean {
+  const row = moment.row(address);
+  const able = moment.nodes.filter(({ id }) => moment.couldLead(id, client, address));
+  return [...cluster.leaders(address), ...cachedNodes(cluster, address)].some((leader) => {
+    if (row === undefined || moment.canServe(leader, client, address)) return false;
+    // A change of its addresses, such as the loss of IPv6, counts only after a delay.
+    const isDelayed = moment.linkTo(leader, address)?.carrier === true && ms <= STATED_MS.subnets;
+    const looksFine = ({ id }: NodeFacts): boolean =>
+      moment.canTalk(id, leader) &&
+      (isDelayed || interfaceKey(moment, id, row) <= interfaceKey(moment, leader, row));
+    return moment.speakerWorks(leader) && able.some(looksFine);
+  });
+}
+
+/** The node in the router's ARP cache, unless another one leads the VIP. */
+function cachedNodes(cluster: ClusterState, address: string): NodeId[] {
+  const { network, gateway } = cluster;
+  const mac = network.cachedMac(gateway, address);
+  return mac === undefined || cluster.leaders(address).size > 0 ? [] : [network.arp.hostOf(mac)];
+}
+
+function isUndecidable({ cluster, moment, address, client }: Outage): boolean {
+  const isConnected = ({ id, isWatching }: NodeFacts): boolean =>
+    moment.couldLead(id, client, address) && (isWatching || moment.hasMajority(id));
+  const answersArp = (leader: NodeId): boolean =>
+    moment.areLinked(leader, client, interfaceTo(address)) &&
+    !moment.canServe(leader, client, address);
+  return [...cluster.leaders(address)].some(answersArp) && !moment.nodes.some(isConnected);
+}

@@ -1,0 +1,235 @@
+/** The checker for the first promise of docs/contributing/leadership.md. */
+
+import type { Instant } from "../../../speaker/state-machine/machine.ts";
+import type { Checker, ClusterState } from "../cluster-state.ts";
+import { type NodeId, nodeName, type SimEvent } from "../events.ts";
+import type { Moment, NodeFacts } from "../history.ts";
+import { type Cut, EXCEPTIONS } from "./exceptions.ts";
+import { compareConfiguration, interfaceKey, MATCH, ranksBefore } from "./priority.ts";
+import { STATED_MS } from "./stated-times.ts";
+
+/** The history has the start and the end of a fault only to the nearest tick. */
+const TOLERANCE_MS = 60;
+/** A speaker's last answer can be one probe interval older than its failure. */
+const PROBE_INTERVAL_MS = 300;
+/** A speaker can act on a state that is this old, because its watch is late or it was paused. */
+const REACTION_MS = 5_000;
+
+type Condition = (moment: Moment) => boolean;
+
+/** One way in which the node of a connection can be worse than another node. */
+interface Failure {
+  readonly ms: number;
+  readonly hasFailed: Condition;
+  /** Another node hasn't failed in this way. */
+  readonly hasAlternative: Condition;
+  /** The network has failed all nodes in this way. */
+  readonly isShared: Condition;
+}
+
+/** Checks that each cut connection has one of the reasons that the promise allows. */
+export class NoNeedlessCutChecker implements Checker {
+  readonly invariant = "no needless cut";
+  /** Number of cut connections that were judged. */
+  checks = 0;
+
+  event(event: SimEvent, cluster: ClusterState): void {
+    if (event.kind !== "cut") return;
+    this.checks += 1;
+    const { history, now } = cluster;
+    history.observe(cluster);
+    const cut = { ...event, cluster, history, since: Math.min(event.openedAt, now - REACTION_MS) };
+    const reasons = [
+      isIneligible,
+      isRegrouped,
+      couldNotServe,
+      losesSplitBrain,
+      isOutranked,
+      yieldsByRank,
+    ];
+    if (reasons.some((reason) => reason(cut))) return;
+    if (EXCEPTIONS.some(({ allowsCut }) => allowsCut?.(cut) === true)) return;
+    const [from, to] = [nodeName(event.from), nodeName(event.to)];
+    cluster.fail(this.invariant, `a connection to ${event.address} on ${from} is cut by ${to}`);
+  }
+}
+
+function isIneligible({ history, since, from, address }: Cut): boolean {
+  return history.lasted(0, since, (moment) => {
+    const isEligible = ({ id }: NodeFacts): boolean => moment.isEligible(id, address);
+    return !isEligible(moment.node(from)) && moment.nodes.some(isEligible);
+  });
+}
+
+/** The configuration has changed which addresses must be on one node. */
+function isRegrouped({ history, since, address }: Cut): boolean {
+  const membersOf = (moment: Moment): string => {
+    const rows = moment.facts.rows.filter(({ group }) => group === moment.row(address)?.group);
+    return rows.map((row) => row.address).join();
+  };
+  const present = membersOf(history.present);
+  return history.lasted(0, since, (moment) => ![present, ""].includes(membersOf(moment)));
+}
+
+/** The node couldn't serve a client for the stated time, while another node could. */
+function couldNotServe(cut: Cut): boolean {
+  const { history, from, address } = cut;
+  return history.present.clients.some((client) => {
+    return hasLasted(cut, {
+      ms: STATED_MS.outage,
+      hasFailed: (moment) => !moment.canServe(from, client, address),
+      hasAlternative: (moment) =>
+        moment.nodes.some(({ id }) => moment.couldLead(id, client, address)),
+      isShared: (moment) => !moment.nodes.some(({ id }) => moment.isBetween(id, client, address)),
+    });
+  });
+}
+
+/**
+ * The node or its speaker was out of reach for the stated time, for a speaker that had a network.
+ * Or else the connection was opened during a split brain, with the node that has it now.
+ */
+function losesSplitBrain(cut: Cut): boolean {
+  const { cluster, history, address, from, to, openedAt } = cut;
+  const opening = history.at(openedAt);
+  const hasKeptSpeaker = !history.lasted(0, openedAt, (moment) => !moment.node(to).hasSpeaker);
+  const wasLeader = (cluster.nodes[to]?.tookAt(address) ?? Infinity) <= openedAt;
+  const wasApart = !opening.speakerWorks(to) || !opening.canTalk(from, to);
+  if (hasKeptSpeaker && (wasLeader || wasApart)) return true;
+  return history.present.nodes.some(({ id }) => id !== from && wasOutOfReach(cut, id));
+}
+
+function wasOutOfReach(cut: Cut, observer: NodeId): boolean {
+  const { history, since, from } = cut;
+  const isOnline = (moment: Moment, id: NodeId): boolean =>
+    moment.node(id).hasIp && moment.receives(id);
+  const observed = {
+    hasAlternative: (moment: Moment) => moment.speakerWorks(observer) && isOnline(moment, observer),
+    isShared: (moment: Moment) => !moment.nodes.some(({ id }) => isOnline(moment, id)),
+  };
+  const isSpeakerSilent: Condition = (moment) => {
+    const { isPaused } = moment.node(from);
+    return isPaused || !moment.speakerWorks(from) || !moment.canTalk(observer, from);
+  };
+  const isNodeSilent: Condition = (moment) => {
+    const kernelAnswers = moment.node(from).isAwake && moment.exchangePackets(observer, from);
+    return !kernelAnswers && isSpeakerSilent(moment);
+  };
+  if (hasLasted(cut, { ...observed, ms: STATED_MS.outage, hasFailed: isNodeSilent })) return true;
+  return history.spans(since, isSpeakerSilent).some((span) => {
+    const isUnannounced: Condition = (moment) =>
+      moment.node(from).stopReason === undefined || !moment.canTalk(observer, from);
+    const isAnnounced = !history.spans(span.from, isUnannounced).some((each) => {
+      return each.from < span.to && each.to > span.from;
+    });
+    const ms = (isAnnounced ? STATED_MS.restart : STATED_MS.silence) - PROBE_INTERVAL_MS;
+    const hasFailed: Condition = ({ facts }) => facts.at >= span.from && facts.at < span.to;
+    // A speaker that doesn't run serves no new clients, whatever the network does.
+    const isGone = history.lasted(ms, span.from, (moment) => !moment.speakerWorks(from));
+    return isGone || hasLasted(cut, { ...observed, ms, hasFailed });
+  });
+}
+
+/** Another node has had a higher priority by keys 1 to 6 for the stated delay. */
+function isOutranked(cut: Cut): boolean {
+  return cut.history.present.nodes.some(({ id }) => {
+    return [byConfiguration, byInterfaces, byReadiness].some(
+      (by) => id !== cut.from && by(cut, id),
+    );
+  });
+}
+
+/** By how much the node's key 1 is better than that of the connection's node. */
+function advantageOf(
+  moment: Moment,
+  id: NodeId,
+  { from, address }: Cut,
+  needsLink = true,
+): number | undefined {
+  const row = moment.row(address);
+  if (row === undefined || !moment.isEligible(id, address)) return undefined;
+  return interfaceKey(moment, id, row, needsLink) - interfaceKey(moment, from, row, needsLink);
+}
+
+function byConfiguration(cut: Cut, id: NodeId): boolean {
+  const { history, since, from, address } = cut;
+  return history.lasted(0, since, (moment) => {
+    const row = moment.row(address);
+    if (row === undefined || !moment.node(id).hasSpeaker) return false;
+    const isNamed = row.candidates.some(({ interfaces }) => interfaces !== undefined);
+    const hasLink = moment.linkTo(from, address)?.carrier === true;
+    const advantage = advantageOf(moment, id, cut) ?? -1;
+    if (advantage > MATCH.own / 2 || (advantage > 0 && isNamed && hasLink)) return true;
+    return advantage >= 0 && compareConfiguration(row, id, from) > 0;
+  });
+}
+
+function byInterfaces(cut: Cut, id: NodeId): boolean {
+  const { history, since, from, address } = cut;
+  const isAhead: Condition = (moment) => (advantageOf(moment, id, cut) ?? 0) > 0;
+  const hasLink = (moment: Moment, each: NodeId): boolean =>
+    moment.linkTo(each, address)?.carrier === true;
+  const hasBetterSubnets: Condition = (moment) => (advantageOf(moment, id, cut, false) ?? 0) > 0;
+  // A speaker that starts can't know how recent a change is.
+  const startsAhead: Condition = (moment) =>
+    (moment.node(id).isStarting || moment.node(from).isStarting) && isAhead(moment);
+  const lostLink = {
+    ms: STATED_MS.outage,
+    hasFailed: (moment: Moment) => !hasLink(moment, from),
+    hasAlternative: isAhead,
+    isShared: (moment: Moment) => !moment.nodes.some((node) => hasLink(moment, node.id)),
+  };
+  return (
+    hasLasted(cut, lostLink) ||
+    history.lasted(STATED_MS.subnets - TOLERANCE_MS, since, hasBetterSubnets) ||
+    history.lasted(0, since, startsAhead)
+  );
+}
+
+function byReadiness({ history, since, from, at, address }: Cut, id: NodeId): boolean {
+  const isStale: Condition = (moment) =>
+    !moment.node(from).isReady && moment.node(from).hasStaleRules;
+  const isAhead: Condition = (moment) =>
+    isStale(moment) && moment.node(id).isReady && moment.isEligible(id, address);
+  const firstAt = history.spans(0, (moment) => !moment.node(from).isReady).at(-1)?.from ?? at;
+  const isSettled =
+    history.lasted(STATED_MS.readiness - TOLERANCE_MS, since, isStale) ||
+    at - firstAt >= STATED_MS.flapping - TOLERANCE_MS;
+  return isSettled && history.lasted(0, since, isAhead);
+}
+
+/** Key 9 counts with `failback: rank`, and for the first leader of a new VIP. */
+function yieldsByRank({
+  cluster,
+  history,
+  from,
+  to,
+  address,
+  at,
+  openedAt,
+  isFirst,
+}: Cut): boolean {
+  const row = history.present.row(address);
+  const wasWithdrawn = history.lasted(0, openedAt, (moment) => moment.row(address) === undefined);
+  const isNew = isFirst && !wasWithdrawn && at - openedAt < STATED_MS.newVip + STATED_MS.handover;
+  return (isNew || cluster.failback === "rank") && row !== undefined && ranksBefore(row, to, from);
+}
+
+/**
+ * Whether a failure has lasted for its stated time, and there was an alternative then. After a loss
+ * that all nodes share, no node counts as an alternative until the others have had time to recover.
+ */
+function hasLasted({ history, since }: Cut, failure: Failure): boolean {
+  const { ms, hasFailed, hasAlternative, isShared } = failure;
+  return history.spans(since, hasFailed).some(({ from, to }) => {
+    const shared = history.spans(from, isShared).filter((span) => {
+      return span.to - Math.max(span.from, from) >= STATED_MS.outage + TOLERANCE_MS;
+    });
+    const isRecovering = (time: Instant): boolean =>
+      shared.some((span) => time > span.from && time < span.to + STATED_MS.recovery - TOLERANCE_MS);
+    return history.spans(from, hasAlternative).some((span) => {
+      const time = Math.min(span.to, to);
+      return time >= Math.max(span.from, from + ms - TOLERANCE_MS) && !isRecovering(time);
+    });
+  });
+}
