@@ -39,7 +39,7 @@ export interface GossipOptions {
   /** Called when a rumor and this node disagree on whether the member is dead. */
   verify(member: Member, rumor: Rumor, now: Instant): void;
   /** Called when this node learns that another member considers it dead. */
-  declaredDead(now: Instant): void;
+  declaredDead(): void;
 }
 
 /** Sends this speaker's messages, and applies the records and claims in those of the others. */
@@ -143,7 +143,7 @@ export class Gossip {
       const result = membership.merge(record);
       const member = membership.get(record.node);
       if (result === "refuted") this.broadcast(membership.node);
-      if (result === "refuted" && record.state === "dead") declaredDead(now);
+      if (result === "refuted" && record.state === "dead") declaredDead();
       if (result === "verify" && member !== undefined) verify(member, record, now);
       const isVersionBehind = record.node === membership.node && record.version > own.version;
       // An earlier process on this node had a clock that was ahead, and this process has already

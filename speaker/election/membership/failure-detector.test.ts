@@ -263,19 +263,13 @@ describe("a node that is isolated", () => {
     expect(new Network({}).detector.isIsolated(451)).toBe(false);
   });
 
-  test("is so for another second if the silence was long enough to declare members dead", () => {
-    const { detector } = isolated();
-    const isCutOffAt = (now: number): boolean => {
-      detector.received(now);
-      return detector.isIsolated(now);
-    };
-    expect([899, 1_800, 2_200, 2_799, 2_800].map(isCutOffAt)).toEqual([
-      false,
-      true,
-      true,
-      true,
-      false,
-    ]);
+  test("is so until its members have been back for a second", () => {
+    const network = new Network({ a: "alive" }).runUntil(0);
+    network.isBusy = true;
+    network.now = 500;
+    network.detector.received(500);
+    const isolations = [1_499, 1_501].map((at) => network.runUntil(at).detector.isIsolated(at));
+    expect(isolations).toEqual([true, false]);
   });
 
   test("doesn't count its own stall as silence", () => {
@@ -299,13 +293,13 @@ describe("a node that is isolated", () => {
     const network = isolated().runUntil(3_000);
     network.isBusy = true;
     network.detector.received(3_000);
-    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 6_300, isDown: true }]);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 6_320, isDown: true }]);
   });
 
-  test("starts its probes over only once, so that rare frames suffice", () => {
+  test("waits no longer than the suspicion timeout if frames are rare", () => {
     const network = isolated();
-    for (let at = 600; at <= 1_800; at += 600) network.runUntil(at).detector.received(at);
-    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 1_420, isDown: true }]);
+    for (let at = 600; at <= 6_000; at += 600) network.runUntil(at).detector.received(at);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 4_120, isDown: true }]);
   });
 });
 

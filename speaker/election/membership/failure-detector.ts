@@ -70,10 +70,8 @@ export interface FailureDetectorOptions {
 
 /** A probe of a member that hasn't been acknowledged yet. */
 interface Probe {
-  /** When the probe was first sent. */
-  readonly beganAt: Instant;
-  /** From when the member's silence counts. It moves forward if the probe starts over. */
-  sentAt: Instant;
+  /** When the probe was first sent. The member's silence counts from then. */
+  readonly sentAt: Instant;
   /** The time of the last retry, and of the next one. */
   retriedAt: Instant;
   nextAt: Instant;
@@ -81,8 +79,6 @@ interface Probe {
   isRetried: boolean;
   /** The number of retries in a row that the member's kernel hasn't answered. */
   missedKernelProbes: number;
-  /** The probe has already started over once, after an isolation of this node. */
-  hasRestarted: boolean;
 }
 
 /** Probes the other speakers, and declares them suspect or dead in `Membership`. */
@@ -101,12 +97,9 @@ export class FailureDetector {
   #nextDeadIndex = 0;
   #nextInterval: Instant = LONG_AGO;
   #receivedAt: Instant | undefined;
-  /**
-   * The end of this node's last isolation that was long enough for it to declare members dead, or
-   * for them to declare this node dead.
-   */
+  /** When this node last began to receive frames again. */
   #reconnectedAt: Instant | undefined;
-  /** When this node last missed a member after that isolation. */
+  /** When this node last missed a member after that. */
   #missedAt: Instant | undefined;
   /** Since when this node has a usable interface and its own IP. Undefined without them. */
   #linkSince: Instant | undefined = LONG_AGO;
@@ -167,20 +160,11 @@ export class FailureDetector {
     this.#linkSince = hasLink ? (this.#linkSince ?? now) : undefined;
   }
 
-  /**
-   * Records that a frame has arrived from another host. Returns true if that ends an isolation of
-   * at least `outageMs`, in which another node may have taken this node's VIPs.
-   */
-  received(now: Instant): boolean {
-    if (!this.isReceiving(now)) {
-      for (const probe of this.#probes.values()) this.#restart(probe, now);
-      const silentMs = this.#receivedAt === undefined ? 0 : now - this.#receivedAt;
-      if (silentMs >= this.#options.profile.outageMs) {
-        [this.#reconnectedAt, this.#missedAt] = [now, now];
-      }
-    }
+  /** Records that a frame has arrived from another host. */
+  received(now: Instant): void {
+    const wasSilent = this.#receivedAt !== undefined && !this.isReceiving(now);
+    if (wasSilent) [this.#reconnectedAt, this.#missedAt] = [now, now];
     this.#receivedAt = now;
-    return this.#reconnectedAt === now;
   }
 
   /** Records that this process didn't run for `lagMs`. That time doesn't count as an isolation. */
@@ -322,13 +306,11 @@ export class FailureDetector {
 
   #begin({ node }: Member, sentAt: Instant, nextAt: Instant): Probe {
     const probe = {
-      beganAt: sentAt,
       sentAt,
       retriedAt: sentAt,
       nextAt,
       isRetried: false,
       missedKernelProbes: 0,
-      hasRestarted: false,
     };
     this.#probes.set(node, probe);
     return probe;
@@ -336,7 +318,7 @@ export class FailureDetector {
 
   #retry(member: Member, probe: Probe, now: Instant): void {
     const { membership, profile } = this.#options;
-    const mayDeclareDead = this.#mayDeclareDead(probe.beganAt, now);
+    const mayDeclareDead = this.#mayDeclareDead(probe.sentAt, now);
     if (mayDeclareDead && this.#isExhausted(member, probe, now)) {
       const isDown = probe.missedKernelProbes >= this.#maxMissedKernelProbes;
       this.#probes.delete(member.node);
@@ -369,22 +351,6 @@ export class FailureDetector {
     // busy speakers would otherwise multiply their work.
     const relay = relays[Math.floor(random.next() * relays.length)];
     if (relay !== undefined) pingReq(relay, target, this.#sequence);
-  }
-
-  /**
-   * Starts a probe over after an isolation of this node, during which the missed retries proved
-   * nothing. The second time, the probe gets only one more retry, or else a network that lets one
-   * frame per second through would prevent every failover.
-   */
-  #restart(probe: Probe, now: Instant): void {
-    if (!probe.hasRestarted) {
-      probe.sentAt = now;
-      probe.missedKernelProbes = 0;
-    }
-    probe.isRetried = false;
-    probe.missedKernelProbes = Math.min(probe.missedKernelProbes, this.#maxMissedKernelProbes - 1);
-    probe.hasRestarted = true;
-    probe.nextAt = now;
   }
 
   /** Whether the member's speaker or kernel has been silent for long enough to declare it dead. */

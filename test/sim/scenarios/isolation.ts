@@ -442,15 +442,12 @@ const preemptsLater: Scenario = {
 
 const flapDuringTakeover: Scenario = {
   name: "a node whose link flaps as it takes a VIP announces it afterwards",
-  run(seed, elector) {
-    const fixture = new Fixture({ seed, nodes: 2, groups: 1, elector });
-    const { cluster } = fixture;
-    const other = cluster.node(1 - fixture.anyLeader());
-    cluster.fault("rows", "the VIP moves");
-    other.setCarrier(false, cluster.now);
-    fixture.setCandidates(fixture.everyoneBut(1 - other.id));
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    faults.breakPort(fixture.cluster, 0, { network: SECOND.interface, noCarrierMs: 500 });
+    fixture.setCandidates(fixture.everyoneBut(1, 2));
     fixture.run(500);
-    other.setCarrier(true, cluster.now);
     fixture.expectServed(100);
   },
 };
