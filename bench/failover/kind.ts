@@ -2,8 +2,8 @@
  * A node of the reference cluster loses power, while a client sends HTTP requests through Traefik:
  * when does the last failed request begin? The node always has the VIP, or else Traefik's watch.
  *
- * `--only=plain,etcd,manager,api,deployment,defaults,blind,metallb,metallb-etcd` selects cases.
- * `--runs=N` applies to the first five, and `--comparisons=N` to the others, which take much
+ * `--only=plain,etcd,manager,both,api,deployment,defaults,blind,metallb,metallb-etcd` selects
+ * cases. `--runs=N` applies to the first six, and `--comparisons=N` to the others, which take much
  * longer.
  */
 import assert from "node:assert/strict";
@@ -53,6 +53,12 @@ const ROLES = {
     title: "the active kube-controller-manager",
     goal: "<= 3000 ms",
     hasEtcdLeader: false,
+    hasManager: true,
+  },
+  both: {
+    title: "etcd's leader and the active kube-controller-manager",
+    goal: "<= 5000 ms",
+    hasEtcdLeader: true,
     hasManager: true,
   },
 } as const satisfies Record<string, Role>;
