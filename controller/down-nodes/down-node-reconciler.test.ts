@@ -6,7 +6,7 @@ import {
   endpointSlices,
   type ObjectMeta,
   pods,
-  SERVICE_NAME_LABEL,
+  SLICE_SERVICE_LABEL,
   services,
 } from "../../lib/kube/objects.ts";
 import { settle } from "../../lib/runtime/clock-fake.ts";
@@ -196,7 +196,7 @@ describe("the pods of a node that is down", () => {
     const metadata = { namespace: "tenant", name: "forged" };
     cluster.client.put(services, { metadata, spec: {} });
     cluster.client.put(endpointSlices, {
-      metadata: { ...metadata, labels: { [SERVICE_NAME_LABEL]: "forged" } },
+      metadata: { ...metadata, labels: { [SLICE_SERVICE_LABEL]: "forged" } },
       addressType: "IPv4",
       endpoints: Array.from({ length: 1_000 }, (_, index) => ({
         addresses: [],

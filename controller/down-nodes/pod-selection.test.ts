@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type EndpointSlice, SERVICE_NAME_LABEL, type Service } from "../../lib/kube/objects.ts";
+import { type EndpointSlice, SLICE_SERVICE_LABEL, type Service } from "../../lib/kube/objects.ts";
 import {
   interleaveNamespaces,
   MAX_PODS,
@@ -12,7 +12,7 @@ import type { Announcer } from "./workloads.ts";
 function slice(key: string, ...endpoints: string[]): EndpointSlice {
   const [namespace = "", name = ""] = key.includes("/") ? key.split("/") : ["default", key];
   return {
-    metadata: { namespace, name, labels: { [SERVICE_NAME_LABEL]: name } },
+    metadata: { namespace, name, labels: { [SLICE_SERVICE_LABEL]: name } },
     addressType: "IPv4",
     endpoints: endpoints.map((text) => {
       const [pod = "", nodeName = ""] = text.replace("!", "").split("@");

@@ -77,14 +77,14 @@ export function readSpec(resource: { readonly spec: unknown }, errors: FieldErro
  * which is an error.
  */
 export function readFields(field: Field): Fields {
-  return fieldsOf(readObject(field) ?? {}, field);
+  return childFieldsOf(readObject(field) ?? {}, field);
 }
 
 /**
  * The fields of `object`, which is the value of `parent`. A field's value is undefined if the
  * object lacks it, or only inherits it.
  */
-export function fieldsOf(object: JsonObject, parent: Field): Fields {
+export function childFieldsOf(object: JsonObject, parent: Field): Fields {
   return (name) => ({
     value: Object.hasOwn(object, name) ? object[name] : undefined,
     path: `${parent.path}.${name}`,
@@ -111,7 +111,7 @@ export function readObject(field: Field): JsonObject | undefined {
 export function readRequiredFields(field: Field): Fields | undefined {
   if (isAbsent(field.value)) field.errors.add(field.path, "must be an object, not null");
   const object = readObject(field);
-  return object && fieldsOf(object, field);
+  return object && childFieldsOf(object, field);
 }
 
 /**

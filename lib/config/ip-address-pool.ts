@@ -3,7 +3,7 @@ import type { CustomResource } from "../kube/objects.ts";
 import { AddressError, formatIpRange, parseIpRange, type IpRange } from "../net/ip-address.ts";
 import { isSameConfig, type Pool, type ServiceAllocation } from "./config.ts";
 import {
-  fieldsOf,
+  childFieldsOf,
   isAbsent,
   readSpec,
   readBoolean,
@@ -107,7 +107,7 @@ function readRange(field: Field): IpRange | undefined {
 function readServiceAllocation(field: Field): ServiceAllocation | undefined {
   const object = readObject(field);
   if (object === undefined) return undefined;
-  const allocation = fieldsOf(object, field);
+  const allocation = childFieldsOf(object, field);
   return {
     priority: readInteger(allocation("priority")) ?? 0,
     namespaces: readUniqueStrings(allocation("namespaces"), "namespaces"),

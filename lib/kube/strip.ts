@@ -19,7 +19,7 @@ import {
   type Pod,
   type ResourceType,
   type Service,
-  SERVICE_NAME_LABEL,
+  SLICE_SERVICE_LABEL,
   type ServicePort,
 } from "./objects.ts";
 
@@ -187,7 +187,7 @@ function stripEndpointSlice(object: KubeObject): object {
   return {
     metadata: {
       ...identityOf(metadata),
-      labels: defined(metadata.labels ?? {}, [SERVICE_NAME_LABEL]),
+      labels: defined(metadata.labels ?? {}, [SLICE_SERVICE_LABEL]),
     },
     addressType,
     endpoints: (endpoints ?? []).map((endpoint) => {

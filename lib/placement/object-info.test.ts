@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { PREFERRED_NODE } from "../config/annotations.ts";
-import { type EndpointSlice, type Service, SERVICE_NAME_LABEL } from "../kube/objects.ts";
+import { type EndpointSlice, type Service, SLICE_SERVICE_LABEL } from "../kube/objects.ts";
 import type { ServiceInfo } from "./eligibility.ts";
 import {
   endpointInfo,
@@ -110,7 +110,7 @@ test("a slice gives its endpoints only to the Service that its label names", () 
   const conditions = { ready: false, serving: false, terminating: true };
   const starting = { ready: false, serving: false, terminating: false };
   const slice: EndpointSlice = {
-    metadata: { ...metadata, labels: { [SERVICE_NAME_LABEL]: "api" } },
+    metadata: { ...metadata, labels: { [SLICE_SERVICE_LABEL]: "api" } },
     addressType: "IPv4",
     endpoints: [
       { addresses: [], nodeName: "a", conditions, targetRef: { name: "my-api-5d9c-x7k2p" } },

@@ -12,7 +12,7 @@ import {
   type Node,
   type Pod,
   type Service,
-  SERVICE_NAME_LABEL,
+  SLICE_SERVICE_LABEL,
 } from "../kube/objects.ts";
 import { nonEmpty } from "../non-empty.ts";
 import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligibility.ts";
@@ -91,7 +91,7 @@ export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
 
 /** "namespace/name" of the slice's Service. Undefined if the slice has no such label. */
 export function serviceKeyOfSlice(slice: EndpointSlice): string | undefined {
-  const name = nonEmpty(slice.metadata.labels?.[SERVICE_NAME_LABEL]);
+  const name = nonEmpty(slice.metadata.labels?.[SLICE_SERVICE_LABEL]);
   return name === undefined ? undefined : `${namespacedNameOf(slice.metadata).namespace}/${name}`;
 }
 

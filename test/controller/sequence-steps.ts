@@ -15,7 +15,7 @@ import {
   type ObjectMeta,
   pods,
   type ResourceType,
-  SERVICE_NAME_LABEL,
+  SLICE_SERVICE_LABEL,
   serviceBgpStatuses,
   serviceL2Statuses,
 } from "../../lib/kube/objects.ts";
@@ -290,7 +290,7 @@ function sliceOf(services: readonly string[]): ReturnType<typeof put> {
   const metadata = fc.tuple(fc.constantFrom(...services), fc.nat(1)).map(([name, index]) => ({
     namespace: "default",
     name: `${name}-${index}`,
-    labels: { [SERVICE_NAME_LABEL]: name },
+    labels: { [SLICE_SERVICE_LABEL]: name },
   }));
   const endpoint = fc.record({
     addresses: fc.constant(["10.1.1.1"]),

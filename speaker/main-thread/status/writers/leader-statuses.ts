@@ -17,7 +17,7 @@ import {
   isHeraldName,
   NODE_LABEL,
   objectName,
-  SERVICE_NAME_LABEL,
+  STATUS_SERVICE_LABEL,
   SERVICE_NAMESPACE_LABEL,
   serviceStatus,
   type StatusObjects,
@@ -168,6 +168,6 @@ export function stripLeaderStatus({ metadata, status }: CustomResource): CustomR
 
 /** The Service that a status object describes, as "namespace/name", from the object's labels. */
 export function serviceOf({ metadata: { labels = {} } }: CustomResource): string | undefined {
-  const { [SERVICE_NAMESPACE_LABEL]: namespace, [SERVICE_NAME_LABEL]: name } = labels;
+  const { [SERVICE_NAMESPACE_LABEL]: namespace, [STATUS_SERVICE_LABEL]: name } = labels;
   return namespace === undefined || name === undefined ? undefined : `${namespace}/${name}`;
 }
