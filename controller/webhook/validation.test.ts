@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { nodes, serviceCidrs } from "../../lib/kube/objects.ts";
 import { type Kind, object, Cluster, types } from "./cluster-fake.ts";
@@ -491,5 +491,24 @@ describe("concurrent reviews", () => {
     const overlapping = { warnings: [expect.stringContaining("overlaps")] };
     expect(await Promise.all(later)).toMatchObject(later.map(() => overlapping));
     expect(list.mock.calls.filter(([type]) => type === types.ipaddresspool)).toHaveLength(2);
+  });
+
+  test("don't wait forever for an earlier list that never ends", async () => {
+    const cluster = new Cluster();
+    const deadline = new AbortController();
+    const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValueOnce(deadline.signal);
+    onTestFinished(() => timeout.mockRestore());
+    const list = vi
+      .spyOn(cluster.client, "list")
+      .mockImplementationOnce(
+        (_type, options) =>
+          new Promise((_resolve, reject) => options?.signal?.addEventListener("abort", reject)),
+      );
+    const first = cluster.create("l2advertisement", "first", {}).catch(() => undefined);
+    await expect.poll(() => list.mock.calls.length).toBeGreaterThan(0);
+    const later = cluster.create("ipaddresspool", "later", pool("10.0.0.0/28"));
+    deadline.abort();
+    await first;
+    expect(await later).toMatchObject({ allowed: true });
   });
 });
