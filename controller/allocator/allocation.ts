@@ -1,7 +1,8 @@
 /** Requests to the allocator, and their results. */
 import type { Pool } from "../../lib/config/config.ts";
 import { type IpAddress, type IpFamily, sameAddresses } from "../../lib/net/ip-address.ts";
-import { sameSharing, type SharingConfig } from "./sharing.ts";
+import { isSameExcept } from "../../lib/same-fields.ts";
+import type { SharingConfig } from "./sharing.ts";
 
 /**
  * The constraints that any address of a Service must meet, whether the Service has the address
@@ -112,11 +113,11 @@ export interface ObservedAddresses {
   readonly inStatus?: readonly IpAddress[];
 }
 
-/** Whether two allocations have the same addresses and sharing config. The pool is ignored. */
+/** Whether two allocations are equal, apart from their pool. */
 export function isSameUse(a: Allocation | undefined, b: Allocation | undefined): boolean {
-  return (
-    sameAddresses(a?.addresses ?? [], b?.addresses ?? []) && sameSharing(a?.sharing, b?.sharing)
-  );
+  // The order of the addresses doesn't matter.
+  const hasSameAddresses = sameAddresses(a?.addresses ?? [], b?.addresses ?? []);
+  return hasSameAddresses && isSameExcept(a, b, "addresses", "pool");
 }
 
 /** What is known about the addresses in a Service's status. */

@@ -3,6 +3,7 @@
  * lists all reasons.
  */
 import type { Condition } from "../../lib/kube/objects.ts";
+import { isSameExcept } from "../../lib/same-fields.ts";
 
 /** A condition without its `lastTransitionTime`. */
 export type NewCondition = Omit<Condition, "lastTransitionTime">;
@@ -38,21 +39,12 @@ export function withCondition(
   now: string,
 ): readonly Condition[] {
   const old = conditionOf(conditions, condition.type);
-  if (old !== undefined && isSame(old, condition)) return conditions;
   const next: Condition = {
     ...condition,
     lastTransitionTime: old?.status === condition.status ? old.lastTransitionTime : now,
   };
+  if (isSameExcept(old, next)) return conditions;
   return old === undefined
     ? [...conditions, next]
     : conditions.map((condition) => (condition === old ? next : condition));
-}
-
-function isSame(a: NewCondition, b: NewCondition): boolean {
-  return (
-    a.status === b.status &&
-    a.reason === b.reason &&
-    a.message === b.message &&
-    a.observedGeneration === b.observedGeneration
-  );
 }

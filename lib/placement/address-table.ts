@@ -11,6 +11,7 @@
  */
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
+import { isSameExcept } from "../same-fields.ts";
 import {
   type Announcement,
   type Candidate,
@@ -114,7 +115,7 @@ export class AddressTable {
   apply(changes: Iterable<TableChange>): TableDelta {
     const touched = new Set<string>();
     for (const [key, announcement] of changes) {
-      if (sameAnnouncement(this.#services.get(key), announcement)) continue;
+      if (isSameExcept(this.#services.get(key), announcement, "isReplaceable")) continue;
       for (const address of this.addressesOf(key)) touched.add(address);
       this.#replace(key, announcement);
       for (const address of announcement?.addresses ?? []) touched.add(address);
@@ -129,7 +130,7 @@ export class AddressTable {
         continue;
       }
       for (const row of this.#groupRows(start, done)) {
-        if (sameRow(this.#rows.get(row.address), row)) continue;
+        if (isSameExcept(this.#rows.get(row.address), row, "isReplaceable")) continue;
         this.#rows.set(row.address, row);
         upsert.push(row);
       }
@@ -236,58 +237,4 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
 function mergeCandidate(a: Candidate, b: Candidate): Candidate {
   const interfaces = joinInterfaces(a.interfaces, b.interfaces);
   return { ...a, ...b, score: Math.max(a.score, b.score), interfaces };
-}
-
-function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
-  if (a === undefined || b === undefined) return a === b;
-  return (
-    sameTexts(a.addresses, b.addresses) &&
-    a.creationOrderKey === b.creationOrderKey &&
-    samePlacement(a, b)
-  );
-}
-
-function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
-  return a !== undefined && a.group === b.group && samePlacement(a, b);
-}
-
-/** What a row takes from the announcements of its Services. */
-type Placement = Omit<AddressRow, "address" | "group">;
-
-function samePlacement(a: Placement, b: Placement): boolean {
-  return (
-    sameCandidates(a.candidates, b.candidates) &&
-    sameSample(a.sample, b.sample) &&
-    a.metalLbNode === b.metalLbNode
-  );
-}
-
-function sameSample(a: ClientSample | undefined, b: ClientSample | undefined): boolean {
-  return (
-    a?.protocol === b?.protocol &&
-    a?.port === b?.port &&
-    sameTexts(a?.clients ?? [], b?.clients ?? [])
-  );
-}
-
-function sameTexts(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((text, index) => text === b[index]);
-}
-
-function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
-  if (a === b) return true;
-  if (a.length !== b.length) return false;
-  const keys = [
-    "node",
-    "score",
-    "isLastResort",
-    "isCordoned",
-    "isOutdated",
-    "sharedIpPenalty",
-  ] as const;
-  return a.every(
-    (candidate, index) =>
-      keys.every((key) => candidate[key] === b[index]?.[key]) &&
-      sameTexts(candidate.interfaces ?? [], b[index]?.interfaces ?? []),
-  );
 }

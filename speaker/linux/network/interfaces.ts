@@ -3,6 +3,7 @@
  * is `interfaces-fake.ts`.
  */
 
+import { isSameExcept } from "../../../lib/same-fields.ts";
 import type { Link, OwnAddress } from "../../layer2/network-interface.ts";
 import {
   bindNetlink,
@@ -188,7 +189,7 @@ class NetlinkInterfaceMonitor implements InterfaceMonitor {
         const before = this.#links.get(message.link.index);
         this.#links.set(message.link.index, message.link);
         if (before !== undefined && isLive(before) && !isLive(message.link)) this.#wentDown = true;
-        return before === undefined || !sameLink(before, message.link);
+        return !isSameExcept(before, message.link);
       }
       case "linkRemoved":
         this.#addresses.delete(message.index);
@@ -233,16 +234,4 @@ class NetlinkInterfaceMonitor implements InterfaceMonitor {
 
 function isLive(link: Link): boolean {
   return link.up && link.carrier;
-}
-
-function sameLink(a: Link, b: Link): boolean {
-  return (
-    a.name === b.name &&
-    a.up === b.up &&
-    a.carrier === b.carrier &&
-    a.broadcast === b.broadcast &&
-    a.noArp === b.noArp &&
-    a.master === b.master &&
-    a.mac === b.mac
-  );
 }

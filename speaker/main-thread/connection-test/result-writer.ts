@@ -5,6 +5,7 @@
 import { isNotFound } from "../../../lib/kube/client.ts";
 import { namespacedNameOf, serviceL2Statuses } from "../../../lib/kube/objects.ts";
 import { WorkQueue } from "../../../lib/kube/work-queue.ts";
+import { isSameExcept } from "../../../lib/same-fields.ts";
 import { isSimilarShare, connectedShareOf } from "../../../lib/status/connection-counts.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { isFailure, type ServiceOutcome, type TestStatus } from "./service-outcome.ts";
@@ -19,6 +20,7 @@ import type { TesterView, LeaderStatus } from "./tester-view.ts";
 const TESTS_TO_REPLACE_FAILURE = 3;
 /** The fields of `status.test` that only some results have. */
 const OPTIONAL = ["address", "mac", "node", "closedPorts", "skippedPorts", "connections"] as const;
+const PORT_FIELDS = ["ports", "closedPorts", "skippedPorts"] as const;
 
 /** Keeps the latest result of each Service until it's written, and retries with a backoff. */
 export class ResultWriter {
@@ -119,14 +121,12 @@ export class ResultWriter {
  */
 function differsNotably(test: TestStatus | undefined, written: TestStatus | undefined): boolean {
   if (test === undefined || written === undefined) return test !== written;
-  const fields = ["from", "result", "address", "mac", "node"] as const;
-  if (fields.some((field) => test[field] !== written[field])) return true;
-  const hasOtherPorts =
-    test.ports?.join() !== written.ports?.join() ||
-    test.closedPorts?.join() !== written.closedPorts?.join() ||
-    test.skippedPorts !== written.skippedPorts;
   // With `Partial`, it's a matter of chance which ports reach the pod that fails.
-  if (test.result !== "Partial" && hasOtherPorts) return true;
+  const ports = test.result === "Partial" ? PORT_FIELDS : [];
+  // A newer speaker may have written further fields, which a write of this one wouldn't remove.
+  const known = new Set([...Object.keys(test), ...OPTIONAL]);
+  const comparable = Object.fromEntries(Object.entries(written).filter(([key]) => known.has(key)));
+  if (!isSameExcept<TestStatus>(test, comparable, "connections", ...ports)) return true;
   if (test.connections === undefined || written.connections === undefined) return false;
   return !isSimilarShare(connectedShareOf(test.connections), connectedShareOf(written.connections));
 }
