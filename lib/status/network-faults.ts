@@ -6,6 +6,9 @@ import { seeTroubleshooting } from "./troubleshooting.ts";
 /** The maximum number of nodes that a message names. */
 const MAX_NAMES = 5;
 
+/** The next step for a value that a newer version of Herald has written. */
+export const UPDATE_PLUGIN = "Update the kubectl plugin to see why.";
+
 const REMOVE_UNUSABLE = "Remove it from the pool, because a Service can't use it.";
 
 /** A problem as the user reads it: a reason in CamelCase, a message, and what to do next. */
@@ -95,7 +98,7 @@ export function describePoolWarning({ reason, address }: PoolWarning, node: stri
     case "BroadcastAddressInPool":
       return fault(`the broadcast address of a subnet of ${node}.`, REMOVE_UNUSABLE);
     default:
-      return fault(`about which ${node} warns.`, "Update the kubectl plugin to see why.");
+      return fault(`about which ${node} warns.`, UPDATE_PLUGIN);
   }
 }
 

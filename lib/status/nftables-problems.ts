@@ -1,4 +1,5 @@
 /** Explains why connection draining or ping doesn't work, for the speaker's log and the plugin. */
+import { UPDATE_PLUGIN } from "./network-faults.ts";
 import type { NftablesProblem } from "./speaker-status.ts";
 
 const FEATURES = {
@@ -19,9 +20,16 @@ export function describeNftablesProblem(
   node: string,
   { feature, reason, detail = "" }: NftablesProblem,
 ): { readonly reason: string; readonly message: string; readonly nextStep: string } {
+  const unknown = {
+    reason,
+    message: `The option ${feature} has a problem on node ${node}.`,
+    nextStep: UPDATE_PLUGIN,
+  };
+  if (!Object.hasOwn(FEATURES, feature)) return unknown;
+
   const { subject, effect, modules } = FEATURES[feature];
   const turnOff = `set the Helm value speaker.${feature} to false`;
-  const { cause, nextStep } = {
+  const explanations = {
     NftablesFailed: {
       cause: `nft failed: ${detail}`,
       nextStep: `${nftAdvice(detail, modules)} To do without the option, ${turnOff}.`,
@@ -36,7 +44,10 @@ export function describeNftablesProblem(
         "Give all nodes an address in that network. If it has no clients, list the other " +
         `interfaces in the L2Advertisement. Otherwise, ${turnOff}.`,
     },
-  }[reason];
+  };
+  if (!Object.hasOwn(explanations, reason)) return unknown;
+
+  const { cause, nextStep } = explanations[reason];
   return { reason, message: `${subject} on node ${node}, because ${cause}. ${effect}`, nextStep };
 }
 

@@ -33,7 +33,7 @@ const PLAUSIBLE: readonly (readonly [RegExp, readonly string[]])[] = [
   [/peer/i, ["router"]],
   [/^pool$/, ["pool"]],
   [/^mac$/, ["02:00:00:00:00:09"]],
-  [/^result$/, ["Connected", "Partial", "Refused", "Timeout", "OtherHost", "NoAnswer"]],
+  [/^result$/, ["Connected", "Partial", "Refused", "Silence", "OtherHost", "NoHost"]],
   [/^reason$/, ["LeaderDead", "HandedOver"]],
 ];
 const ODD_TEXTS = ["", "/", "a/b/c", "..", ":::", "0", "constructor", "toString", "__proto__"];

@@ -10,7 +10,7 @@ import {
   OVERWRITE_FAULTS,
   CONTROLLER_STATE,
 } from "../../status/contested-services.ts";
-import { describeUnreachable } from "../../status/network-faults.ts";
+import { describeUnreachable, UPDATE_PLUGIN } from "../../status/network-faults.ts";
 import { describeNftablesProblem } from "../../status/nftables-problems.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
@@ -55,10 +55,13 @@ function overwrittenServices({ snapshot, services }: ClusterView): Problem[] {
 
 function aboutOverwrittenService({ service: key, reason }: ContestedService): Problem {
   const { namespace, name } = splitKey(key);
+  const fault = Object.hasOwn(OVERWRITE_FAULTS, reason)
+    ? OVERWRITE_FAULTS[reason]
+    : { reason, message: "Another program keeps changing this Service.", nextStep: UPDATE_PLUGIN };
   return {
     severity: reason === "StatusContested" ? "error" : "warning",
     subject: { kind: "Service", namespace, name },
-    ...OVERWRITE_FAULTS[reason],
+    ...fault,
     command: shell`kubectl get service ${name} --namespace ${namespace}
       --output yaml --show-managed-fields`,
   };

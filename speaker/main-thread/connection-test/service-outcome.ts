@@ -85,7 +85,9 @@ export function combineAddresses(outcomes: readonly TestOutcome[]): TestOutcome 
  * says that the tester has no path to the address.
  */
 export function isFailure(result: TestResult | undefined): boolean {
-  return result !== undefined && result !== "Connected" && result !== "OtherNetwork";
+  // A newer speaker can have written a result that this one doesn't know.
+  const isKnown = result !== undefined && WORST_FIRST.includes(result);
+  return isKnown && result !== "Connected" && result !== "OtherNetwork";
 }
 
 /** Whether no pod listens on the port. That can be on purpose, as with FTP or a gateway. */
