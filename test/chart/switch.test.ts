@@ -27,15 +27,29 @@ const COPIED = {
   fullnameOverride: "metallb",
 };
 
-/** The templates of a user's own chart, which has MetalLB's chart as a dependency. */
-const OWN_TEMPLATES = `${pool("lan", ["192.0.2.0/24"])}${advertisement("lan")}
----
+const LAYER2 = pool("lan", ["192.0.2.0/24"]) + advertisement("lan");
+const BGP = `
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
 metadata: {name: router, namespace: ${NAMESPACE}}
 spec: {myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1, passwordSecret: {name: password}}
 ---
+apiVersion: metallb.io/v1beta1
+kind: BGPAdvertisement
+metadata: {name: lan, namespace: ${NAMESPACE}}
+---
+apiVersion: metallb.io/v1beta1
+kind: BFDProfile
+metadata: {name: fast, namespace: ${NAMESPACE}}
+---
+apiVersion: metallb.io/v1beta1
+kind: Community
+metadata: {name: names, namespace: ${NAMESPACE}}
+---
 {apiVersion: v1, kind: Secret, metadata: {name: password, namespace: ${NAMESPACE}}}
+`;
+/** The templates of a user's own chart, which has MetalLB's chart as a dependency. */
+const OWN_TEMPLATES = `${LAYER2}${BGP}
 ---
 apiVersion: v1
 kind: Service
@@ -129,6 +143,7 @@ test("replaces the chart of MetalLB 0.16 with its defaults, and returns to it", 
   const daemonSets = (): Promise<string> =>
     shell.run(`kubectl get daemonsets ${HERE} --output 'jsonpath={.items[*].metadata.name}'`);
   expect(await daemonSets()).toBe("metallb-frr-k8s metallb-speaker");
+  await writeFrrConfiguration("metallb-node1", []);
 
   // MetalLB 0.16 uses Herald's ports for metrics and health checks, so the chart refuses.
   await guide.run("1. Keep MetalLB's speakers");
@@ -150,6 +165,48 @@ test("replaces the chart of MetalLB 0.16 with its defaults, and returns to it", 
   await guide.run("After a complete switch");
   expect(await daemonSets()).toBe("metallb-frr-k8s metallb-speaker");
   expect([await objectsOf("metallb"), await usersResources()]).toEqual([objects, resources]);
+});
+
+test("keeps frr-k8s while it has routers, and leads to the steps that work", async () => {
+  await shell.run(
+    `helm install metallb ${newestMetalLbChart()} ${HERE} --values -`,
+    JSON.stringify(DEFAULTS),
+  );
+  await configure();
+  await shell.run("kubectl apply --filename -", BGP);
+  const uids = (): Promise<string> =>
+    shell.run("kubectl get --filename - --output 'jsonpath={..uid}'", LAYER2 + BGP);
+  const [objects, resources] = [await objectsOf("metallb"), await uids()];
+  const charts = [compatibleChart(shell), ownChart(compatibleChart(shell), "")];
+  const expectRefusal = async (message: RegExp): Promise<void> => {
+    for (const chart of charts) {
+      expect(await shell.run(`! helm upgrade metallb ${chart} ${HERE} 2>&1`)).toMatch(message);
+    }
+  };
+  await openGuide(shell).run("1. Keep MetalLB's speakers");
+
+  await expectRefusal(/would delete frr-k8s.* follow \S*guides\/migrate-step-by-step\.md/);
+  await writeFrrConfiguration("metallb-node1", [{ asn: 64512 }]);
+  await writeFrrConfiguration("learn-routes", [{ asn: 64512 }]);
+  const unread = /Herald doesn't read .*: metallb-system\/learn-routes\./;
+  await expectRefusal(unread);
+  expect([await objectsOf("metallb"), await objectsOf("herald")]).toEqual([objects, ""]);
+
+  const guide = new PageCommands(shell, "docs/guides/migrate-step-by-step.md", {
+    ...WITHOUT_PODS,
+    " --wait": "",
+    "oci://REGISTRY/herald": "charts/herald",
+  });
+  onTestFinished(() => guide.close());
+  await expect(guide.run("Switch step by step")).rejects.toThrow(unread);
+  await shell.run(`kubectl delete frrconfiguration learn-routes ${HERE}`);
+  const flags = /^ {4}(--set .*)/m.exec(await guide.run("Switch step by step").catch(String))?.[1];
+  await guide.run("Switch step by step", (step) => step.replace("--take-ownership", `$& ${flags}`));
+  expect(await shell.run(`kubectl get daemonsets ${HERE} --output name`)).toBe(
+    "daemonset.apps/herald-speaker\n",
+  );
+  expect(await uids()).toBe(resources);
+  await shell.run(`helm uninstall herald ${HERE}`);
 });
 
 test("gets all of Herald's CRDs if the release doesn't install them", async () => {
@@ -320,7 +377,9 @@ function openGuide(terminal: LocalTerminal, more: Record<string, string> = {}): 
 /** Writes a chart that depends on another one, and returns its directory. */
 function ownChart(dependency: string, templates = OWN_TEMPLATES): string {
   const folder = mkdtempSync(join(dirname(server.kubeconfig), "own-"));
-  const chart = { apiVersion: "v2", name: "metallb", version: "1.0.0" };
+  // Without this list, Helm would install frr-k8s whatever the values say.
+  const dependencies = [{ name: "metallb", version: ">=0.0.0-0" }];
+  const chart = { apiVersion: "v2", name: "metallb", version: "1.0.0", dependencies };
   cpSync(dependency, join(folder, "charts", basename(dependency)), { recursive: true });
   mkdirSync(join(folder, "templates"));
   writeFileSync(join(folder, "Chart.yaml"), JSON.stringify(chart));
@@ -332,8 +391,18 @@ function ownChart(dependency: string, templates = OWN_TEMPLATES): string {
 async function configure(): Promise<void> {
   await shell.run(`
     kubectl wait --for=condition=Established --timeout=60s crds --all
-    kubectl apply --filename - <<<'${pool("lan", ["192.0.2.0/24"])}${advertisement("lan")}'`);
+    kubectl apply --filename - <<<'${LAYER2}'`);
   await writeCertificates("controller");
+}
+
+/** Writes an FRRConfiguration, as a user or MetalLB's speaker does. No pod answers its webhook. */
+async function writeFrrConfiguration(name: string, routers: readonly object[]): Promise<void> {
+  const type = { apiVersion: "frrk8s.metallb.io/v1beta1", kind: "FRRConfiguration" };
+  const webhook = "validatingwebhookconfiguration/frr-k8s-validating-webhook-configuration";
+  await shell.run(
+    `kubectl delete ${webhook} --ignore-not-found; kubectl create ${HERE} --filename -`,
+    JSON.stringify({ ...type, metadata: { name }, spec: { bgp: { routers } } }),
+  );
 }
 
 /**

@@ -18,7 +18,7 @@ the value extraDeploy of Bitnami's chart. A parent chart keeps its own templates
 {{- end -}}
 {{- end -}}
 {{- with $commands -}}
-{{- fail (printf "\n\nNothing was changed.\n\nThis upgrade would delete resources that your Services need, such as an IPAddressPool, because they are part of the release. If the release is your own chart, change its dependency to this chart instead. Otherwise, keep them:\n\n%s\n\nDo the same for anything else that you added to the release, which 'helm get manifest %s --namespace %s' shows. If your values for MetalLB are under the key 'metallb', pass them at the top level. Then try again. From then on, change these resources with kubectl. See docs/guides/migrate-from-metallb.md." (uniq . | join "\n") $.Release.Name $.Release.Namespace) -}}
+{{- fail (printf "\n\nNothing was changed.\n\nThis upgrade would delete resources that your Services need, such as an IPAddressPool, because they are part of the release. If the release is your own chart, change its dependency to this chart instead. Otherwise, keep them:\n\n%s\n\nDo the same for anything else that you added to the release, which 'helm get manifest %s --namespace %s' shows. If your values for MetalLB are under the key 'metallb', pass them at the top level. Then try again. From then on, change these resources with kubectl. See %sguides/migrate-from-metallb.md." (uniq . | join "\n") $.Release.Name $.Release.Namespace (include "herald.pages" $)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -15,6 +15,7 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 {{- end -}}
 {{- end -}}
 {{- include "herald.refuseMalformedRanges" . -}}
+{{- include "herald.refuseLossOfFrrK8s" . -}}
 {{- include "herald.refuseMetalLbController" . -}}
 {{- include "herald.refuseDeletions" . -}}
 {{- include "herald.refuseMetalLbSpeakers" . -}}
@@ -51,7 +52,7 @@ An upgrade doesn't, or else any tenant could block it with the name of an image.
 {{- with get (.metadata.annotations | default dict) "meta.helm.sh/release-name" -}}
 {{- $advice = printf "To replace MetalLB, upgrade its own release %q to this chart. If MetalLB is a dependency of your own chart, change that dependency instead. See" . -}}
 {{- end -}}
-{{- fail (printf "\n\nMetalLB's controller is still running (Deployment %s/%s). Nothing was changed.\n%s docs/guides/migrate-from-metallb.md. Don't run 'helm uninstall' on MetalLB or delete its manifests, because either one deletes your address pools." .metadata.namespace .metadata.name $advice) -}}
+{{- fail (printf "\n\nMetalLB's controller is still running (Deployment %s/%s). Nothing was changed.\n%s %sguides/migrate-from-metallb.md. Don't run 'helm uninstall' on MetalLB or delete its manifests, because either one deletes your address pools." .metadata.namespace .metadata.name $advice (include "herald.pages" $)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -81,7 +82,7 @@ MetalLB's speakers must keep answering until Herald's are ready. So the upgrade 
 {{- $problems = append $problems (printf "Herald's speakers would use the same host ports as MetalLB's (%s), and both run during the switch. Set these values in your values file, or add these flags:\n\n    %s %s" $name $flags .) -}}
 {{- end -}}
 {{- with $problems -}}
-{{- fail (printf "\n\nNothing was changed.\n\n%s\n\nThen try again. See docs/guides/migrate-from-metallb.md." (join "\n\n" .)) -}}
+{{- fail (printf "\n\nNothing was changed.\n\n%s\n\nThen try again. See %sguides/migrate-from-metallb.md." (join "\n\n" .) (include "herald.pages" $)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
