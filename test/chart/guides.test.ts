@@ -36,24 +36,6 @@ const ADVERTISEMENT = JSON.stringify({
   spec: { ipAddressPools: ["lan"], interfaces: ["eth1"] },
 });
 
-/** What the load balancer of k3s creates for a Service. */
-const SERVICE_LB = JSON.stringify({
-  apiVersion: "apps/v1",
-  kind: "DaemonSet",
-  metadata: {
-    name: "svclb-traefik",
-    namespace: "kube-system",
-    labels: { "svccontroller.k3s.cattle.io/svcname": "traefik" },
-  },
-  spec: {
-    selector: { matchLabels: { app: "svclb" } },
-    template: {
-      metadata: { labels: { app: "svclb" } },
-      spec: { containers: [{ name: "lb", image: "rancher/klipper-lb" }] },
-    },
-  },
-});
-
 const STEP_BY_STEP = { ...WITHOUT_PODS, " --wait": "", "oci://REGISTRY/herald": "charts/herald" };
 
 const FROM_MANIFESTS = {
@@ -110,10 +92,7 @@ describe.each([
     });
     const key = (): Promise<string> => read("secret/herald-memberlist", ".data");
 
-    await shell.run(`echo '${SERVICE_LB}' | kubectl create --filename -`);
     const notes = await installation.run("Install with Helm");
-    expect(notes).toContain("Warning: ServiceLB");
-    await shell.run("kubectl delete daemonset svclb-traefik --namespace kube-system");
     await shell.run("kubectl wait --for=condition=Established --timeout=60s crds --all");
     await shell.run(commandsOf(notes).replace("rollout status", "get"));
     expect(await read("ipaddresspools,l2advertisements", ".items[*].metadata.name")).toBe(
@@ -129,8 +108,7 @@ describe.each([
     const rotatedKey = await key();
     expect(rotatedKey).not.toBe(firstKey);
 
-    const upgrade = `helm upgrade herald charts/herald ${HERE} --set controller.replicas=3`;
-    expect(await shell.run(upgrade)).not.toContain("ServiceLB");
+    await shell.run(`helm upgrade herald charts/herald ${HERE} --set controller.replicas=3`);
     await guide.run("Roll back");
     expect(await read("deployment/herald-controller", ".spec.replicas")).toBe("2");
     expect(await key()).toBe(rotatedKey);

@@ -18,7 +18,7 @@ import {
 import { manifests } from "../../scripts/manifests.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver/api-server.ts";
 import { whyNoApiServerOrHelm } from "../apiserver/binaries.ts";
-import { metalLbWorkload, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
+import { GLOBAL, metalLbWorkload, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
 import { MATRIX } from "./matrix.ts";
 import { renderedObjects } from "./objects.ts";
 
@@ -336,10 +336,19 @@ describe.skipIf(missing !== undefined)(
       await run(["delete", "deployments,daemonsets", "lb", "-n", NAMESPACE]);
     });
 
-    test("is upgraded although a tenant's workloads look like MetalLB's", async () => {
+    test("needs few rights in other namespaces, and no tenant blocks an upgrade", async () => {
+      const grant = async (name: string, rule: string): Promise<void> => {
+        await run(["create", "clusterrole", name, ...rule.split(" ")]);
+        await run(["create", "clusterrolebinding", name, `--clusterrole=${name}`, "--user=alice"]);
+      };
+      const binding = `rolebinding alice --clusterrole=cluster-admin --user=alice -n ${NAMESPACE}`;
+      await run(["create", ...binding.split(" ")]);
+      await grant("chart-objects", `--verb=* --resource=${GLOBAL},crds`);
+      await grant("find-metallb", "--verb=list --resource=daemonsets,deployments");
       const values = "crds.enabled=false,speaker.memberlist.mlBindPort=7946";
-      const args = ["herald", CHART, "-n", NAMESPACE, "--set", values];
+      const args = ["herald", CHART, "-n", NAMESPACE, "--set", values, "--kube-as-user=alice"];
       mustHelm("install", ...args);
+      await run(["delete", "clusterrolebinding", "find-metallb"]);
       await apply(metalLbWorkload("Deployment", { replicas: 1 }, "metallb/controller", "network"));
       await apply(metalLbWorkload("DaemonSet", {}, "metallb/speaker", "network"));
       const { code, stderr } = helmHere("upgrade", ...args);
