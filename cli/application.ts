@@ -14,6 +14,7 @@ import {
   run,
   text_en,
 } from "@stricli/core";
+import { pageUrl } from "../lib/documentation.ts";
 import { messageOf } from "../lib/error-message.ts";
 import { KubeError } from "../lib/kube/client.ts";
 import { heraldVersion } from "../lib/runtime/version.ts";
@@ -65,7 +66,8 @@ const routes = buildRouteMap({
     brief: "Inspect, test, and troubleshoot Herald",
     fullDescription:
       "Inspect, test, and troubleshoot Herald.\n\n" +
-      "For the arguments and flags of a command, run 'kubectl herald help COMMAND'.",
+      "For the arguments and flags of a command, run 'kubectl herald help COMMAND'.\n" +
+      `For the guide, see ${pageUrl("guides/use-the-kubectl-plugin.md")}.`,
   },
 });
 

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { heraldVersion } from "../lib/runtime/version.ts";
 import { pageBlocks } from "../test/lab/page-commands.ts";
 
 const ROOT = join(import.meta.dirname, "..");
@@ -22,7 +23,12 @@ const INSTALL = "docs/guides/install.md";
 
 function copy(): string {
   const root = mkdtempSync(join(tmpdir(), "herald-publication-"));
-  const others = [".oxfmtrc.json", "package.json", "scripts/prepare-*", "test/{chart,kind}/*.ts"];
+  const others = [
+    "{.oxfmtrc.json,package.json,Dockerfile}",
+    "{charts/herald/Chart.yaml,lib/documentation.ts}",
+    "scripts/prepare-*",
+    "test/{chart,kind}/*.ts",
+  ];
   for (const file of [...PAGES, ...globSync(others, { cwd: ROOT })]) {
     cpSync(join(ROOT, file), join(root, file));
   }
@@ -40,10 +46,10 @@ function read(root: string, file: string): string {
   return readFileSync(join(root, file), "utf8");
 }
 
-/** The first block of commands on the page that installs Herald from a registry. */
+/** The first block of commands on the page that installs Herald in the reader's own cluster. */
 function installation(root: string, page: string): string | undefined {
-  return pageBlocks(read(root, page)).find(({ text }) =>
-    /helm install herald oci|make deploy/.test(text),
+  return pageBlocks(read(root, page)).find(
+    ({ text }) => /helm install herald oci|make deploy/.test(text) && !text.includes("kind create"),
   )?.text;
 }
 
@@ -115,6 +121,20 @@ describe("after the command", () => {
     const path = /[ `](examples\/|crds\/|charts\/herald\/)/;
     const guides = PAGES.filter((page) => page.startsWith("docs/guides/"));
     expect(guides.filter((page) => path.test(read(root, page)))).toEqual([]);
+  });
+
+  test("the programs, the chart, and the image name the repository", () => {
+    const home = "https://github.com/Example-Org/herald";
+    const print = `console.log((await import("./lib/documentation.ts")).pageUrl("faq.md"))`;
+    const { stdout } = spawnSync(process.execPath, ["-e", print], { cwd: root, encoding: "utf8" });
+    expect(stdout).toBe(`${home}/blob/v${heraldVersion}/docs/faq.md\n`);
+    expect(read(root, "charts/herald/Chart.yaml")).toContain(`\nhome: ${home}\n`);
+    expect(read(root, "Dockerfile")).toContain(`org.opencontainers.image.source=${home} `);
+  });
+
+  test("neither README needs a clone to install the chart", () => {
+    expect(read(root, "README.md")).not.toMatch(/docker build|charts\/herald/);
+    expect(read(root, "charts/herald/README.md")).not.toMatch(/[^/]docs\//);
   });
 
   test("a change of a setting needs no clone", () => {

@@ -1,6 +1,6 @@
 /**
- * Rewrites the pages for the day on which Herald is published at github.com/OWNER/herald, and then
- * deletes itself. See docs/contributing/releasing.md.
+ * Rewrites the pages and the links in messages for the day on which Herald is published at
+ * github.com/OWNER/herald, and then deletes itself. See docs/contributing/releasing.md.
  *
  * Usage: `node scripts/prepare-publication.ts OWNER`
  */
@@ -25,14 +25,24 @@ const REGISTRY = /(?<=oci:\/\/|repoURL: )(REGISTRY|ghcr\.io\/your-name)|ghcr\.io
 /** The name of a user or an organization on GitHub. */
 const ACCOUNT = /^[a-z\d][a-z\d-]{0,38}$/i;
 
+/** The old and the new text of a replacement. */
+type Change = readonly [today: string | RegExp, published: string];
+
 /**
- * The replacements for the README, as pairs of the old and the new text. Unlike other pages, the
- * README has no HTML comments for them, because many people read its source.
+ * The replacements for the README. Unlike other pages, it has no HTML comments for them, because
+ * many people read its source.
  */
-const README_CHANGES = [
+const README_CHANGES: readonly Change[] = [
   [
     "Clone this repository, and run this command in it:\n\n```sh\n",
     "```sh\ngit clone https://github.com/OWNER/herald.git\ncd herald\n",
+  ],
+  ["Docker with buildx, [kind]", "Docker, [kind]"],
+  ["`make demo` runs steps like these for you", "In a clone, `make demo` runs steps like these"],
+  ["a new shell in your clone", "a new shell"],
+  [
+    /docker build .*\nkind load .*\nhelm install herald charts\/herald/,
+    "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0",
   ],
   [/Helm, Docker, and \[a registry\]\(.*?\)/, "and Helm"],
   [
@@ -47,7 +57,15 @@ const README_CHANGES = [
       "releases/latest/download/kubectl-herald_linux_amd64.tar.gz |\n" +
       "  sudo tar -xz --no-same-owner -C /usr/local/bin kubectl-herald\n```",
   ],
-] as const;
+];
+
+const HOME = "https://github.com/OWNER/herald";
+/** Tells the programs, the chart, and the image where the repository is. */
+const SOURCE_CHANGES: Readonly<Record<string, Change>> = {
+  "lib/documentation.ts": ['REPOSITORY: string = ""', `REPOSITORY: string = "${HOME}"`],
+  "charts/herald/Chart.yaml": [/^keywords:/m, `home: ${HOME}\n$&`],
+  Dockerfile: [/^LABEL /m, `$&org.opencontainers.image.source=${HOME} \\\n      `],
+};
 
 const [owner = ""] = process.argv.slice(2);
 if (!ACCOUNT.test(owner) || owner === "OWNER") {
@@ -59,14 +77,17 @@ const registry = `ghcr.io/${owner.toLowerCase()}`;
 const pages = changes(["*.md", "{charts,docs}/**/*.md"], publishedPage);
 // Tests run the commands of the pages, and look for the registry in them.
 const tests = changes(["test/**/*.ts"], (text) => text.replaceAll(REGISTRY, registry));
+const sources = Object.entries(SOURCE_CHANGES).flatMap(([path, change]) => [
+  ...changes([path], (text) => withChange(text, change, path).replaceAll("OWNER", owner)),
+]);
 
-for (const [file, text] of [...pages, ...tests]) writeFileSync(join(ROOT, file), text);
+for (const [file, text] of [...pages, ...tests, ...sources]) writeFileSync(join(ROOT, file), text);
 execFileSync(join(ROOT, "node_modules/.bin/oxfmt"), [...tests.keys()], { cwd: ROOT });
 rmSync(import.meta.filename);
 rmSync(import.meta.filename.replace(/\.ts$/, ".test.ts"));
 
 console.log(
-  `Changed ${pages.size} pages and ${tests.size} tests for github.com/${owner}/herald. ` +
+  `Changed ${pages.size + tests.size + sources.length} files for github.com/${owner}/herald. ` +
     "Review them with 'git diff', commit them, and continue with docs/contributing/releasing.md.",
 );
 
@@ -85,7 +106,8 @@ function changes(
 }
 
 function publishedPage(text: string, file: string): string {
-  const source = file === "README.md" ? publishedReadme(text) : text;
+  const ownChanges = file === "README.md" ? README_CHANGES : [];
+  const source = ownChanges.reduce((page, change) => withChange(page, change, file), text);
   const replaced = source.replaceAll(PASSAGE, (_passage, published: string) => published.trim());
   if (MARKER.test(replaced)) {
     fail(`${file} has an incomplete pair of "until published" and "once published". Correct it.`);
@@ -97,12 +119,10 @@ function publishedPage(text: string, file: string): string {
   return page.replaceAll(REGISTRY, registry).replaceAll(/\bOWNER\b/g, owner);
 }
 
-function publishedReadme(readme: string): string {
-  return README_CHANGES.reduce((text, [today, published]) => {
-    const changed = text.replace(today, published);
-    if (changed === text) fail(`README.md no longer has "${today}". Correct README_CHANGES.`);
-    return changed;
-  }, readme);
+function withChange(text: string, [today, published]: Change, file: string): string {
+  const changed = text.replace(today, published);
+  if (changed === text) fail(`${file} no longer has "${today}". Correct this script.`);
+  return changed;
 }
 
 function fail(message: string): never {

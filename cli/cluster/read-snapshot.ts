@@ -6,6 +6,7 @@ import {
   type SnapshotLists,
   type SnapshotSource,
 } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { pageUrl } from "../../lib/documentation.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { isForbidden, isNotFound, type KubeClient, type KubeError } from "../../lib/kube/client.ts";
 import { findMetalLb } from "../../lib/kube/coexistence.ts";
@@ -146,7 +147,7 @@ function runsMetalLb(namespace: string): string {
   return (
     `This cluster runs MetalLB in the namespace ${namespace}, not Herald. ` +
     "Herald can take over its resources, and your Services keep their IPs. " +
-    "To switch, follow docs/guides/migrate-from-metallb.md. " +
+    `To switch, follow ${pageUrl("guides/migrate-from-metallb.md")}. ` +
     "Don't uninstall MetalLB first, because that deletes your address pools."
   );
 }

@@ -86,7 +86,8 @@ function hang(label: string, text: string, { columns }: Screen): string[] {
   const indent = stringWidth(label);
   if (indent + stringWidth(text) <= columns) return [label + text];
   const room = Math.max(columns - indent, MIN_TEXT_COLUMNS / 2);
-  const lines = wrapAnsi(text, room, { hard: true }).split("\n");
+  // A URL with a line break can't be opened.
+  const lines = wrapAnsi(text, room, { hard: !text.includes("https://") }).split("\n");
   return lines.map((line, index) => (index === 0 ? label : " ".repeat(indent)) + line);
 }
 

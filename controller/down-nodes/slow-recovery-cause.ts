@@ -1,4 +1,5 @@
 /** Finds out what would keep this replica from marking pods as not ready if a node failed now. */
+import { pageUrl } from "../../lib/documentation.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import {
   type Node,
@@ -32,7 +33,7 @@ const CAUSES = {
   },
   noPermission: {
     message: "The controller has no permission to change the status of pods.",
-    nextStep: "Give it the RBAC rules in docs/reference/permissions.md.",
+    nextStep: `Give it the RBAC rules in ${pageUrl("reference/permissions.md")}.`,
   },
   administrator: {
     message: "The controller marks no pods, because no admission policy limits an administrator.",
@@ -114,7 +115,7 @@ async function checkKubelets(
       "which is how it confirms that a node is down.",
     nextStep:
       `Allow TCP port ${target.port} from the controller's pods to all nodes, in your firewalls ` +
-      "and NetworkPolicies. See docs/guides/install.md#open-firewall-ports.",
+      `and NetworkPolicies. See ${pageUrl("guides/install.md#open-firewall-ports")}.`,
   };
 }
 

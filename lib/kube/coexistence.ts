@@ -3,6 +3,7 @@
  * each other's addresses back. Speakers of both can run at the same time. Herald checks this only
  * before it starts to work, so the check never interrupts a running installation.
  */
+import { pageUrl } from "../documentation.ts";
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import { RetryBackoff } from "./backoff.ts";
@@ -80,7 +81,7 @@ async function reportWaiting(options: CoexistenceOptions, metalLb: Pod): Promise
   const message =
     `MetalLB's controller is still running (pod ${metalLb.metadata.name}), ` +
     "so Herald's controller waits until it has stopped. That's normal during a switch: " +
-    "see docs/guides/migrate-from-metallb.md";
+    `see ${pageUrl("guides/migrate-from-metallb.md")}`;
   log.warn("metalLbRuns", { msg: message });
   if (podName === undefined) return;
   const ownPod = await client.get(pods, { namespace, name: podName });

@@ -1,4 +1,5 @@
 /** Links to the troubleshooting page, for a symptom whose cause Herald doesn't know. */
+import { pageUrl } from "../documentation.ts";
 
 /** The anchors that messages link to. A test checks that the page has them. */
 export const SECTIONS = [
@@ -12,5 +13,5 @@ export const SECTIONS = [
 
 /** A sentence that refers to a section of the page. */
 export function seeTroubleshooting(section: (typeof SECTIONS)[number]): string {
-  return `For the possible causes, see docs/troubleshooting.md#${section}.`;
+  return `For the possible causes, see ${pageUrl("troubleshooting.md")}#${section}.`;
 }

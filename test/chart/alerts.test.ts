@@ -400,7 +400,7 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
       annotations: { summary, runbook_url: runbook },
     } of rules) {
       expect(summary).toMatch(/^[A-Z]/);
-      const [path = "", anchor] = runbook.split("#");
+      const [path = "", anchor] = runbook.replace(/^https:.*\/(?=docs\/)/, "").split("#");
       const headings = [
         ...readFileSync(join(import.meta.dirname, "../..", path), "utf8").matchAll(/^## (.+)$/gm),
       ].map(([, heading = ""]) =>

@@ -18,8 +18,8 @@ const hasHelm = findProgram("helm") !== undefined;
 const because = hasHelm ? "" : " (no helm: run 'scripts/setup test')";
 
 /**
- * Prepares the chart's output for a snapshot: it masks the version, and drops the CRDs, which
- * another test compares with crds/.
+ * Prepares the chart's output for a snapshot: it masks the version, and drops the repository's URL
+ * and the CRDs, which another test compares with crds/.
  */
 function snapshotOf(text: string): string {
   const version = packageVersion().replaceAll(".", String.raw`\.`);
@@ -27,6 +27,7 @@ function snapshotOf(text: string): string {
     .split(/^---\n/m)
     .filter((document) => !document.includes("kind: CustomResourceDefinition"))
     .join("---\n")
+    .replaceAll(/https:\/\/github\.com\/\S+?\/blob\/[^/]+\//g, "")
     .replaceAll(
       new RegExp(
         `(helm.sh/chart: herald-|app.kubernetes.io/version: "?|image: "herald:)${version}`,

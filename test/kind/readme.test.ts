@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
 import { CHECKOUT } from "../../lab/programs.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
 import { run } from "./cluster/docker.ts";
 import { heraldImage } from "./release.ts";
@@ -12,6 +13,9 @@ import { heraldImage } from "./release.ts";
  * cluster with that name.
  */
 const CLUSTER = "herald-readme";
+const INSTALL_CHECKOUT = `docker build --tag herald:${heraldVersion} .
+kind load docker-image herald:${heraldVersion} --name ${CLUSTER}
+helm install herald charts/herald`;
 
 test("a reader who tries Herald on kind sees the MAC address change", async () => {
   const script = pageBlocks(readFileSync(join(CHECKOUT, "README.md"), "utf8"))
@@ -19,6 +23,8 @@ test("a reader who tries Herald on kind sees the MAC address change", async () =
     .map(({ text }) => text)
     .join("")
     .replaceAll("--name herald", `--name ${CLUSTER}`)
+    // Test this checkout, also where the README installs a release.
+    .replace(/^helm install herald oci:\S+ --version \S+/m, INSTALL_CHECKOUT)
     // Docker may have no internet access here. `make image` has built the same Dockerfile.
     .replace(/^docker build --tag (\S+) \.$/m, `docker load --input ${heraldImage()} | grep $1`);
   onTestFailed(async () => void (await run("kind", ["delete", "cluster", "--name", CLUSTER])));

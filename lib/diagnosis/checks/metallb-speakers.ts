@@ -2,6 +2,7 @@
  * Checks for MetalLB's speakers. During a switch from MetalLB, they must keep running until all of
  * Herald's speakers are ready. Then they must be deleted.
  */
+import { pageUrl } from "../../documentation.ts";
 import { isMetalLbController, isMetalLbSpeaker, isTerminated } from "../../kube/metallb-pods.ts";
 import type { Pod } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
@@ -38,7 +39,7 @@ export function metalLbSpeakersProblem(
       message: "MetalLB's controller and speakers are both installed.",
       nextStep:
         `Keep the DaemonSet ${name} as long as MetalLB's controller runs. ` +
-        "To switch in either direction, follow docs/guides/migrate-from-metallb.md.",
+        `To switch in either direction, follow ${pageUrl("guides/migrate-from-metallb.md")}.`,
     };
   }
   const ours = heraldPodsOf(pods, "speaker").filter(isReady);
@@ -57,7 +58,8 @@ export function metalLbSpeakersProblem(
       "Herald's speakers are ready, and MetalLB's still run. " +
       "MetalLB's can keep announcing a VIP after Herald has moved it.",
     nextStep:
-      "If you are switching step by step, continue with docs/guides/migrate-step-by-step.md. " +
+      "If you are switching step by step, continue with " +
+      `${pageUrl("guides/migrate-step-by-step.md")}. ` +
       "Otherwise, delete MetalLB's DaemonSet to finish the switch.",
     command: shell`kubectl delete daemonset ${name} --namespace ${namespace}`,
   };

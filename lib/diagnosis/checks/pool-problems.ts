@@ -1,6 +1,7 @@
 /** Checks the IPAddressPools. */
 
 import { matchesAny } from "../../config/label-selector.ts";
+import { pageUrl } from "../../documentation.ts";
 import { isUsableForLayer2 } from "../../placement/eligibility.ts";
 import { shell } from "../../shell-command.ts";
 import { describePoolWarning } from "../../status/network-faults.ts";
@@ -106,7 +107,7 @@ function withoutPools(namespace: string): Problem {
     message: `There is no IPAddressPool in the namespace ${namespace}, so Services get no address.`,
     nextStep:
       "Create an IPAddressPool with unused addresses from the subnet of your nodes, " +
-      "and an L2Advertisement. See docs/guides/install.md#create-an-address-pool.",
+      `and an L2Advertisement. See ${pageUrl("guides/install.md#create-an-address-pool")}.`,
   };
 }
 

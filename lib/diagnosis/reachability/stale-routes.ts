@@ -1,5 +1,6 @@
 /** Routes over a node that is down, which a router keeps until its hold timer expires. */
 import { type BgpPeer, describePeer } from "../../config/bgp/bgp-peer.ts";
+import { pageUrl } from "../../documentation.ts";
 import type { DownNodes } from "../../status/down-nodes.ts";
 import { heraldPodsOf } from "../../status/herald-pods.ts";
 import { routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
@@ -23,7 +24,8 @@ export interface StaleRoute {
 
 /** The advice that goes with a problem about stale routes. */
 export const CHOOSE_FAILOVER_TIME =
-  "To make routers notice sooner, see docs/guides/configure-bgp.md#choose-a-failover-time.";
+  "To make routers notice sooner, see " +
+  `${pageUrl("guides/configure-bgp.md#choose-a-failover-time")}.`;
 
 /**
  * Returns the routes over down nodes that routers can still have, by Service ("namespace/name").
