@@ -48,8 +48,8 @@ function cost(title: string, quantity: string, format: Row["format"]): Row {
   return { title, bench: "footprint", case: `: ${quantity}`, metric: "sum", format };
 }
 
-function outage(title: string, quantity: string): Row {
-  const what = `, a plain node: ${quantity}`;
+function outage(title: string, quantity: string, role = "a plain node"): Row {
+  const what = `, ${role}: ${quantity}`;
   return { title, bench: "failover-kind", case: what, metric: "p50", format: seconds };
 }
 
@@ -73,6 +73,11 @@ function costs(cpu: readonly Row[]): Row[] {
 const FAILOVER: readonly Row[] = [
   outage("Complete outage when a node dies", "all requests fail for"),
   outage("Time until no more requests fail", "the last failed request begins"),
+  outage(
+    "The same, if the node led etcd and kube-controller-manager",
+    "the last failed request begins",
+    "etcd's leader and the active kube-controller-manager",
+  ),
 ];
 
 const TABLES: Readonly<Record<string, (figures: readonly Figure[]) => string>> = {
