@@ -32,11 +32,13 @@ function wordsOf(text: string): string[] {
 
 describe("in a terminal", () => {
   test.each(["status", "doctor", "explain web", "explain nothing", "help", "help test"])(
-    "%s wraps between words, except in commands",
+    "%s wraps between words, except in commands and URLs",
     async (words) => {
       const { out, err } = await herald(words, UNREADY, { columns: 60 });
       const lines = stripVTControlCharacters(out + err).split("\n");
-      expect(lines.filter((line) => line.length > 60 && !/^ +kubectl /.test(line))).toEqual([]);
+      expect(lines.filter((line) => line.length > 60 && !/^ +kubectl |https:/.test(line))).toEqual(
+        [],
+      );
       const piped = await herald(words, UNREADY);
       expect(wordsOf(out + err)).toEqual(wordsOf(piped.out + piped.err));
     },

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { findProgram } from "../../lab/programs.ts";
+import { pageUrl } from "../../lib/documentation.ts";
 import { CHART } from "../../scripts/chart-render.ts";
 import {
   controllerMetrics,
@@ -42,7 +43,7 @@ describe("the dashboard", () => {
           labels: { grafana_dashboard: "1" },
           annotations: { grafana_folder: "Network" },
         },
-        data: { "herald.json": text },
+        data: { "herald.json": text.replaceAll("](docs/", `](${pageUrl("")}`) },
       });
     },
   );
