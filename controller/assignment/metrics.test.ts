@@ -9,16 +9,19 @@ async function seriesOf(world: World, prefix: string): Promise<string[]> {
 test("the metrics count each pool by family, until the pool is deleted", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.9", "fd00::1-fd00::4"]);
-  world.pool("q", ["10.1.0.1/32"]);
+  world.pool("q", ["10.1.0.1/32"], { autoAssign: false });
   for (const name of ["a", "b"]) world.service(name);
   world.service("six", { spec: { clusterIPs: ["fd96::1"], ipFamilies: ["IPv6"] } });
   await world.lead();
   expect(await seriesOf(world, "metallb_allocator_")).toContain(
     'services_allocated_total{pool="q"} 0',
   );
+  const autoAssign = (): Promise<string[]> => seriesOf(world, "herald_pool_auto_assign");
+  expect(await autoAssign()).toEqual(['{pool="p"} 1', '{pool="q"} 0']);
 
   world.dropPool("q");
   await world.settle();
+  expect(await autoAssign()).toEqual(['{pool="p"} 1']);
   expect(await seriesOf(world, "metallb_allocator_")).toEqual([
     'addresses_total{pool="p"} 13',
     'addresses_in_use_total{pool="p"} 3',

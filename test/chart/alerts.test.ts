@@ -48,9 +48,20 @@ function web(state: string, reason: string, of = OF.controller): string {
   return `herald_service_state{${of},service="a/web"${pool},state="${state}",reason="${reason}"}`;
 }
 
-function announced(protocol: string): Series {
-  const labels = `${OF.speaker1},protocol="${protocol}",service="a/web"`;
+function announced(protocol: string, service = "a/web"): Series {
+  const labels = `${OF.speaker1},protocol="${protocol}",service="${service}"`;
   return { [`metallb_speaker_announced{${labels}}`]: "1x20" };
+}
+
+/** The series in which a speaker reports that it has declared a node down, in this minute. */
+function failure(node: string, reporter: string, minute: number): Series {
+  const of = OF.speaker1.replace("speaker-1", `speaker-on-${reporter}`);
+  const name = `herald_node_failure_age_seconds{${of},node="${node}",reporter="${reporter}"}`;
+  return { [name]: `${"_ ".repeat(minute)}0+60x20` };
+}
+
+function nodeDown(values: string): Series {
+  return { [`herald_node_down{${OF.controller},node="node3"}`]: values };
 }
 
 /** A pool with this many IPs of each family, and the IPs of one Service in use. */
@@ -86,8 +97,8 @@ function poolsOfPages(): Series[] {
 }
 
 /**
- * The metrics of a healthy cluster, with one value a minute: a speaker, an active controller, and a
- * pool that is half full.
+ * The metrics of a healthy cluster, with one value a minute: a speaker, an active controller, a
+ * pool that is half full, and a Service that is announced with layer 2 and BGP.
  */
 const HEALTHY: Series = {
   [`up{${OF.speaker1}}`]: "1x20",
@@ -100,7 +111,10 @@ const HEALTHY: Series = {
   [`metallb_bgp_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "1x20",
   [`herald_api_fresh{${OF.speaker1}}`]: "1x20",
   [`herald_speakers_unreachable{${OF.speaker1}}`]: "0x20",
-  [`herald_node_deaths_total{${OF.speaker1}}`]: "3x20",
+  [`herald_pool_auto_assign{${OF.controller},pool="p"}`]: "1x20",
+  [web("reachable", "Reachable").replace("a/web", "a/healthy")]: "1x20",
+  ...announced("layer2", "a/healthy"),
+  ...announced("bgp", "a/healthy"),
 };
 const speaker = { ...LABELS, container: "speaker", pod: "speaker-1" };
 const controller = { ...LABELS, container: "controller", pod: "controller-1" };
@@ -171,7 +185,7 @@ const PROBLEMS: readonly (readonly [
     "HeraldServiceDown",
     { [web("unreachable", "NoAdvertisement")]: "1x20" },
     WEB,
-    "Service a/web has had no IP, or has been unreachable, for more than 5 minutes " +
+    "Service a/web has had no IP, or has been unreachable, for 5 minutes " +
       "(NoAdvertisement). Run 'kubectl herald doctor'",
   ],
   [
@@ -196,15 +210,17 @@ const PROBLEMS: readonly (readonly [
   ],
   [
     "HeraldNodeDown",
-    { [`herald_node_down{${OF.controller},node="node3"}`]: "1x20" },
+    nodeDown("1x20"),
     { namespace, node: "node3" },
-    "Node node3 doesn't answer the other nodes. Check its power and its network",
+    "Node node3 hasn't answered the other nodes for more than 12 minutes. " +
+      "Check its power and its network",
   ],
   [
     "HeraldNodeDead",
-    { [`herald_node_deaths_total{${OF.speaker1}}`]: "3x5 4x15" },
-    { namespace },
-    "A node was declared dead in the last 10 minutes, and its VIPs failed over to other nodes",
+    failure("node3", "node1", 5),
+    { namespace, node: "node3" },
+    "Node node3 stopped answering in the last 15 minutes, and wasn't drained. " +
+      "Run 'kubectl herald status' to see whether it's back, and check its power and its network",
   ],
   [
     "HeraldAPIServerUnreachable",
@@ -215,11 +231,20 @@ const PROBLEMS: readonly (readonly [
   ],
 ];
 
-/** The alerts that fire, each with its first and its last minute. It fires at no other time. */
+/**
+ * The alerts that fire, each with its first and its last minute. It fires at no other time. A key
+ * is the alert's name, followed by its label `cause` or `node` if it has one.
+ */
 type Firing = Readonly<Record<string, readonly [first: number, last: number]>>;
 
 const LAST_MINUTE = 20;
 const DOWN: Firing = { HeraldServiceDown: [5, LAST_MINUTE] };
+const APPLICATION = 'HeraldServiceDown cause="application"';
+const NOT_READY = web("unreachable", "NoReadyEndpoint");
+const FULL_FIXED_POOL = {
+  ...inUse(100),
+  [`herald_pool_auto_assign{${OF.controller},pool="p"}`]: "0x20",
+};
 const NO_ADVERTISEMENT = { [web("unreachable", "NoAdvertisement")]: "1x20" };
 const PENDING = { [web("pending", "NoFreeAddress")]: "1x20" };
 const WITHOUT_SPEAKERS = { speaker: { enabled: false } };
@@ -232,10 +257,52 @@ const excluding = (excludePools: string): object => ({
  * must fire, and optionally Helm values.
  */
 const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: object])[] = [
-  ["a Service is reachable", { [web("reachable", "Reachable")]: "1x20" }, {}],
   ["a Service has no pods", { [web("unreachable", "NoPods")]: "1x20" }, {}],
   ["a Service has no IP", PENDING, DOWN],
-  ["connections are refused", { [web("unreachable", "ConnectionRefused")]: "1x20" }, DOWN],
+  ...["ConnectionRefused", "NoTargetPort"].map(
+    (reason) =>
+      [
+        `the reason is ${reason}`,
+        { [web("unreachable", reason)]: "1x20" },
+        { [APPLICATION]: [5, LAST_MINUTE] },
+      ] as const,
+  ),
+  [
+    "a new Service's pods aren't ready, and its VIP takes a moment once they are",
+    {
+      [web("unreachable", "NotAnnouncedYet")]: "1 stale _x8 1 stale",
+      [NOT_READY]: "_ 1x8 stale",
+      [web("reachable", "Reachable")]: "_x11 1x9",
+    },
+    { [APPLICATION]: [5, 10] },
+  ],
+  [
+    "the pods become ready, but the advertisement is missing",
+    { [NOT_READY]: "1x3 stale", [web("unreachable", "NoAdvertisement")]: "_x4 1x16" },
+    { [APPLICATION]: [5, 5], HeraldServiceDown: [6, LAST_MINUTE] },
+  ],
+  [
+    "the reason alternates between the application and Herald",
+    {
+      [NOT_READY]: "1 stale ".repeat(11).trim(),
+      [web("unreachable", "NoSpeaker")]: "stale 1 ".repeat(11).trim(),
+    },
+    { [APPLICATION]: [5, LAST_MINUTE] },
+  ],
+  [
+    "a Service is reachable between two short outages",
+    { [NOT_READY]: "1x3 stale 1x3 stale", [web("reachable", "Reachable")]: "_x4 1 stale _x3 1x11" },
+    {},
+  ],
+  [
+    "three Services have different faults",
+    {
+      ...NO_ADVERTISEMENT,
+      [NOT_READY.replace("a/web", "a/second")]: "1x20",
+      [web("uncertain", "ConnectionTimeout").replace("a/web", "a/third")]: "1x20",
+    },
+    { ...DOWN, [APPLICATION]: [5, LAST_MINUTE], HeraldConnectionTestFailed: [5, LAST_MINUTE] },
+  ],
   ["a second host forwards", { [web("uncertain", "UnexpectedARPReply")]: "1x20" }, {}],
   [
     "the test of a Service with BGP routes gets no answer",
@@ -282,6 +349,11 @@ const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: obj
     DOWN,
   ],
   [
+    "no controller is active for 3 minutes while pods aren't ready",
+    { [ACTIVE]: "1x6 stale _x2 1x10", [NOT_READY]: "1x6 stale _x2 1x10" },
+    { [APPLICATION]: [5, LAST_MINUTE], HeraldNoActiveController: [9, 9] },
+  ],
+  [
     "the API server goes down while a Service is new",
     {
       [ACTIVE]: "1x2 stale",
@@ -309,15 +381,62 @@ const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: obj
     { ...poolWithOneService("one", 1, 0), ...poolWithOneService("dual", 1, 1) },
     {},
   ],
+  ["a pool without autoAssign is full", FULL_FIXED_POOL, {}],
+  ["a Service gets no IP from that pool", { ...FULL_FIXED_POOL, ...PENDING }, DOWN],
+  ["a drained node returns after 10 minutes", nodeDown("1x10 stale"), {}],
+  ["a drained node stays away", nodeDown("1x20"), { 'HeraldNodeDown node="node3"': [12, 20] }],
+  [
+    "a node dies",
+    { ...nodeDown("_ 1x19"), ...failure("node3", "node1", 1), ...failure("node3", "node2", 1) },
+    { 'HeraldNodeDead node="node3"': [1, 15], 'HeraldNodeDown node="node3"': [13, 20] },
+  ],
+  [
+    "a node that has lost its network returns, and reports the others",
+    {
+      ...failure("node3", "node1", 1),
+      ...failure("node3", "node2", 1),
+      ...failure("node1", "node3", 2),
+      ...failure("node2", "node3", 2),
+    },
+    { 'HeraldNodeDead node="node3"': [1, 15] },
+  ],
+  [
+    "a second node dies, and only one speaker is left to report it",
+    {
+      ...failure("node3", "node1", 1),
+      ...failure("node3", "node2", 1),
+      ...failure("node2", "node1", 3),
+    },
+    { 'HeraldNodeDead node="node3"': [1, 15], 'HeraldNodeDead node="node2"': [3, 17] },
+  ],
+  [
+    "a node dies after both of its reporters have failed",
+    {
+      ...failure("node1", "node2", 1),
+      ...failure("node1", "node3", 1),
+      ...failure("node2", "node1", 2),
+      ...failure("node2", "node3", 2),
+      ...failure("node3", "node1", 3),
+      ...failure("node3", "node2", 3),
+    },
+    {
+      'HeraldNodeDead node="node1"': [1, 15],
+      'HeraldNodeDead node="node2"': [2, 16],
+      'HeraldNodeDead node="node3"': [3, 17],
+    },
+  ],
 ];
 
 function expectFiring(rules: readonly AlertRule[], different: Series, firing: Firing): void {
   const checks = Array.from({ length: LAST_MINUTE + 1 }, (_, minute) => ({
-    expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+    expr: 'count by (alertname, cause, node) (ALERTS{alertstate="firing"})',
     eval_time: `${minute}m`,
     exp_samples: Object.entries(firing)
       .filter(([, [first, last]]) => first <= minute && minute <= last)
-      .map(([alert]) => ({ labels: `{alertname="${alert}"}`, value: 1 })),
+      .map(([key]) => {
+        const [alert, label = ""] = key.split(" ");
+        return { labels: `{alertname="${alert}",${label}}`, value: 1 };
+      }),
   }));
   runPromtool(rules, { ...HEALTHY, ...different }, { promql_expr_test: checks });
 }
@@ -391,7 +510,7 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
       exp_labels: { ...labels, ...rule.labels },
       exp_annotations: { ...rule.annotations, message, description: message },
     };
-    const check = { eval_time: "10m", alertname: alert, exp_alerts: [expected] };
+    const check = { eval_time: "15m", alertname: alert, exp_alerts: [expected] };
     runPromtool(rules, { ...HEALTHY, ...different }, { alert_rule_test: [check] });
   });
 

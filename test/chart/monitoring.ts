@@ -23,6 +23,7 @@ interface ScrapeJob {
 /** An alerting rule in the chart's PrometheusRule. */
 export interface AlertRule {
   readonly alert: string;
+  readonly expr: string;
   readonly for?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: {

@@ -371,6 +371,30 @@ describe("Speaker and the other speakers", () => {
     );
   });
 
+  test("names failed nodes in a metric for an hour, unless they are cordoned", async () => {
+    const { api, clock, threads } = await started();
+    const report = { kind: "nodeDown", silentForMs: 900, isObserved: true } as const;
+    const failuresAt = (node: string): Promise<string[]> =>
+      metricLines(node, "herald_node_failure_age_seconds");
+    const node3 = api.peek(nodes, { name: "node3" }) ?? expect.fail("node3 exists");
+    api.put(nodes, { ...node3, spec: { unschedulable: true }, status: {} });
+    await clock.advance(1_000);
+
+    threads.get("node1")?.tell({ ...report, node: "node2" });
+    threads.get("node1")?.tell({ ...report, node: "node3" });
+    threads.get("node2")?.tell({ ...report, node: "node1", neverHeard: true });
+    threads.get("node3")?.tell({ ...report, node: "node1" });
+    await clock.advance(5_000);
+    expect(await failuresAt("node1")).toEqual([
+      'herald_node_failure_age_seconds{node="node2",reporter="node1"} 5',
+    ]);
+    expect(await failuresAt("node2")).toEqual([]);
+    expect(await failuresAt("node3")).toEqual([]);
+
+    await clock.advance(3_600_000);
+    expect(await failuresAt("node1")).toEqual([]);
+  });
+
   test("hands its VIPs over if it stops while its pod stays, as in a shutdown", async () => {
     const { clock, speakers } = await started();
     void speakers.get("node1")?.stop();

@@ -102,7 +102,7 @@ export class ThreadMessageLog {
         }
         this.#deaths.inc();
         log.warn("nodeDown", {
-          msg: `Node ${message.node} doesn't respond. Its VIPs fail over to other nodes`,
+          msg: `Node ${message.node} doesn't respond. If it has VIPs, they fail over`,
           node: message.node,
           silentForMs: Math.round(message.silentForMs),
         });

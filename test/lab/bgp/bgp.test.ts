@@ -315,10 +315,12 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         withSkipReason("the dashboard has data in every panel, and shows a failover", noPrometheus),
         async ({ onTestFailed }) => {
           await applyEverything();
-          const prometheus = await Prometheus.start(lab(), {
-            job: scrapeJobOfGuide(),
-            rules: alertRules(),
-          });
+          // HeraldServiceDown fires after 10 seconds instead of 5 minutes.
+          const rules = alertRules().map((rule) => ({
+            ...rule,
+            expr: rule.expr.replaceAll("[5m:]", "[10s:]"),
+          }));
+          const prometheus = await Prometheus.start(lab(), { job: scrapeJobOfGuide(), rules });
           const first = async (panel: string): Promise<Sample | undefined> =>
             (await prometheus.query(dashboardQueries().get(panel)?.[0] ?? ""))[0];
           await eventually(async () => assert.equal((await first("Services down"))?.value, 0), {
@@ -348,7 +350,9 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
           }
           await eventually(
             async () => {
-              const alerts = await prometheus.query('ALERTS{alertname!~".*SessionDown"}');
+              // Earlier tests have turned nodes off.
+              const others = 'ALERTS{alertname!~".*SessionDown|HeraldNodeDead"}';
+              const alerts = await prometheus.query(others);
               assert.deepEqual(
                 alerts.map(({ labels }) => [labels["alertname"], labels["service"]]),
                 [["HeraldServiceDown", "default/pending"]],
@@ -371,10 +375,14 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             ] ?? "";
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));
-          await eventually(async () => assert.equal((await first("Nodes down"))?.value, 1), {
-            ...WITHIN,
-            what: "a dead node on the dashboard",
-          });
+          const alert = `ALERTS{alertname="HeraldNodeDead",node="${leader}"}`;
+          await eventually(
+            async () => {
+              assert.equal((await first("Nodes down"))?.value, 1);
+              assert.equal((await prometheus.query(alert)).length, 1);
+            },
+            { ...WITHIN, what: "a dead node on the dashboard, and in an alert" },
+          );
           const moves = dashboardQueries().get("Leader changes by reason")?.[0] ?? "";
           await eventually(
             async () =>
@@ -422,7 +430,9 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));
           await expectText(
-            new RegExp(`web failed over from ${leader} to node\\d\\. The VIPs moved within \\d`),
+            new RegExp(
+              `Failed over from ${leader} to node\\d\\. The VIP had no leader for up to \\d`,
+            ),
             "the move on the page",
           );
           await expectText(

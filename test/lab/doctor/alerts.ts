@@ -15,8 +15,8 @@ import type { Pod } from "../../../lib/kube/objects.ts";
 import { type AlertRule, alertRules, runPromtool, type Series } from "../../chart/monitoring.ts";
 
 /**
- * For how many minutes promtool sees the scraped values. It's longer than the `for` delay of any
- * alert.
+ * For how many minutes promtool sees the scraped values. It's longer than the delay of any alert
+ * about a Service.
  */
 const MINUTES = 6;
 

@@ -8,9 +8,9 @@
 {{- $own := printf "job=~\"(%s).*\",namespace=~\"%s|\"" $jobs $.Release.Namespace }}
 {{- $where := "{{ $labels.container }} on {{ $labels.pod }}" }}
 
-{{- /* A pool with one IP of each family is meant for one Service, and is full when it's in use. */}}
+{{- /* A pool without autoAssign, or with one IP of each family, is meant for certain Services, and may be full on purpose. */}}
 {{- $dualStack := printf "metallb_allocator_ipv4_addresses_total{%s} == 1 and metallb_allocator_ipv6_addresses_total{%s} == 1" $own $own }}
-{{- $poolSize := printf "(metallb_allocator_addresses_total{%s} > 1 unless (%s))" $own $dualStack }}
+{{- $poolSize := printf "(metallb_allocator_addresses_total{%s} > 1 unless (%s) unless herald_pool_auto_assign{%s} == 0)" $own $dualStack $own }}
 {{- $exhausted := ternary (printf "%s,pool!~%q" $own .addressPoolExhausted.excludePools) $own (not (empty .addressPoolExhausted.excludePools)) }}
 
 {{- /* The Services for which doctor reports an error. One without pods is usually scaled to zero. */}}
@@ -35,6 +35,25 @@ active controller changes. While no controller is active, the last states count 
 {{- $byService := printf "max by (namespace, service) ((%%[1]s) or (max_over_time((%%[1]s)[3m:]) unless on (namespace) %s))" $active }}
 {{- $reason := "{{ with printf \"herald_service_state{namespace='%s',service='%s'}\" $labels.namespace $labels.service | query }} ({{ . | first | label \"reason\" }}){{ end }}" }}
 
+{{- /*
+The label "cause" lets Alertmanager send an application's own fault to its owner. It stays for 2 minutes after such a
+reason, so that a pod that flaps or recovers pages nobody else. The expression measures the 5 minutes itself, because
+"for" would start again whenever the label changes.
+*/}}
+{{- $application := printf "max_over_time(herald_service_state{%s,reason=~\"NoReadyEndpoint|ConnectionRefused|NoTargetPort\"}[2m])" $own }}
+{{- $application = printf "label_replace(%s, \"cause\", \"application\", \"\", \"\")" (printf $byService $application) }}
+{{- $isDown := printf $byService $down }}
+{{- $staysDown := printf "count_over_time((%s)[5m:]) == scalar(count_over_time(vector(1)[5m:]))" $isDown }}
+{{- $serviceDown := printf "(%s or on (namespace, service) %s) and on (namespace, service) (%[2]s and %[3]s)" $application $isDown $staysDown }}
+
+{{- /*
+The nodes that have failed in the last 15 minutes. A node that loses its network reports all the others, so a report
+that no other speaker confirms is ignored if its reporter is known to have failed.
+*/}}
+{{- $failures := printf "herald_node_failure_age_seconds{%s}" $own }}
+{{- $failedReporters := printf "label_replace(count by (namespace, node) (%s) > 1, \"reporter\", \"$1\", \"node\", \"(.+)\")" $failures }}
+{{- $failedNodes := printf "count by (namespace, node) (%[1]s < 900) > 1 or count by (namespace, node) (%[1]s < 900 unless on (namespace, reporter) %[2]s)" $failures $failedReporters }}
+
 {{- /* Prometheus needs a minute for its first scrapes. Without the API server, no controller can be active. */}}
 {{- $noController := printf "absent(%s) and on () count(up offset 1m) unless on () max(herald_api_fresh{%s}) == 0" $active $own }}
 {{- $hasController := and $.Values.controller.enabled (ne (toString $.Values.controller.webhookMode) "onlywebhook") }}
@@ -56,9 +75,9 @@ active controller changes. While no controller is active, the last states count 
   (dict "alert" "HeraldBFDSessionDown" "summary" "A BFD session is down" "values" .bgpSessionDown "for" "1m" "see" "a-router-doesnt-receive-the-routes"
     "expr" (printf "metallb_bfd_session_up{%s} == 0" $own)
     "message" (printf "%s has had no BFD session with {{ $labels.peer }} for more than a minute, so failure detection is slower" $where))
-  (dict "alert" "HeraldServiceDown" "summary" "A Service has no IP, or is unreachable" "values" .serviceDown "for" "5m" "see" "my-service-is-unreachable"
-    "expr" (printf $byService $down)
-    "message" (printf "Service {{ $labels.service }} has had no IP, or has been unreachable, for more than 5 minutes%s. Run 'kubectl herald doctor'" $reason))
+  (dict "alert" "HeraldServiceDown" "summary" "A Service has no IP, or is unreachable" "values" .serviceDown "see" "my-service-is-unreachable"
+    "expr" $serviceDown
+    "message" (printf "Service {{ $labels.service }} has had no IP, or has been unreachable, for 5 minutes%s. Run 'kubectl herald doctor'" $reason))
   (dict "alert" "HeraldConnectionTestFailed" "summary" "A Service fails its connection test" "values" .connectionTestFailed "for" "5m" "see" "connections-dont-reach-the-pods"
     "expr" (printf "%s unless on (namespace, service) %s" (printf $byService $failsTest) $alreadyDown)
     "message" "Test connections from another node to Service {{ $labels.service }} have failed for more than 5 minutes")
@@ -68,12 +87,12 @@ active controller changes. While no controller is active, the last states count 
   (dict "alert" "HeraldSpeakersUnreachable" "summary" "Speakers can't reach each other" "values" .speakersUnreachable "for" "1m" "see" "speakers-cant-reach-each-other"
     "expr" (printf "herald_speakers_unreachable{%s} > 0" $own)
     "message" "Speaker {{ $labels.pod }} can't exchange messages with some other speakers. Check that they run, and that UDP and TCP port 7947 is open")
-  (dict "alert" "HeraldNodeDown" "summary" "A node is down" "values" .nodeDown "see" "connections-fail-after-a-node-dies"
+  (dict "alert" "HeraldNodeDown" "summary" "A node stays down" "values" .nodeDown "for" "12m" "see" "connections-fail-after-a-node-dies"
     "expr" (printf "max by (namespace, node) (herald_node_down{%s}) > 0" $own)
-    "message" "Node {{ $labels.node }} doesn't answer the other nodes. Check its power and its network")
-  (dict "alert" "HeraldNodeDead" "summary" "A node failed recently, and its VIPs failed over" "values" .nodeDown "see" "vips-fail-over-unexpectedly"
-    "expr" (printf "max by (namespace) (increase(herald_node_deaths_total{%s}[10m])) > 0" $own)
-    "message" "A node was declared dead in the last 10 minutes, and its VIPs failed over to other nodes")
+    "message" "Node {{ $labels.node }} hasn't answered the other nodes for more than 12 minutes. Check its power and its network")
+  (dict "alert" "HeraldNodeDead" "summary" "A node has failed" "values" .nodeDown "see" "vips-fail-over-unexpectedly"
+    "expr" $failedNodes
+    "message" "Node {{ $labels.node }} stopped answering in the last 15 minutes, and wasn't drained. Run 'kubectl herald status' to see whether it's back, and check its power and its network")
   (dict "alert" "HeraldAPIServerUnreachable" "summary" "Herald can't reach the API server" "values" .apiServerUnreachable "for" "5m" "see" "herald-cant-reach-the-api-server"
     "expr" (printf "herald_api_fresh{%s} == 0" $own)
     "message" (printf "%s has been unable to reach the API server for more than 5 minutes. Existing VIPs keep working, but changes don't take effect" $where))
