@@ -216,7 +216,7 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.condition).toMatch(
       new RegExp(
         '^False NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool"' +
-          ".*Create an advertisement\\..* Command: echo",
+          ".*Create an L2Advertisement .* Command: echo",
       ),
     );
     client.put(l2Advertisements, resource("layer2", { ipAddressPools: ["pool"] }));

@@ -1,11 +1,10 @@
 /** The top of the page: the name of the cluster, the search, and its state in one line. */
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { TEST_SCOPE } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
-import { subjectName, summaryOf, type Tone } from "../model/summary.ts";
+import { describeProblem, incidentForHeadline, summaryOf, type Tone } from "../model/summary.ts";
 import { Icon } from "./icons.tsx";
 import { formatDuration, Time, useNow } from "./layout.tsx";
 
@@ -79,12 +78,12 @@ export function Headline({ report, alert }: HeadlineProps): JSX.Element {
 const NEWS_MS = 120_000;
 
 /**
- * Shows the latest move of a VIP if it's recent, or else the worst problem, or else the size of the
- * cluster.
+ * Shows the latest move of a VIP if it's recent and relevant, or else the worst problem, or else
+ * the size of the cluster.
  */
 function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
   const now = useNow();
-  const [incident] = report.incidents;
+  const incident = incidentForHeadline(report);
   if (incident === undefined || now - Date.parse(incident.at) > NEWS_MS) {
     const [worst] = report.problems;
     return <>{worst === undefined ? describeSize(report) : describeProblem(worst)}</>;
@@ -98,10 +97,6 @@ function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
       )}
     </>
   );
-}
-
-function describeProblem(problem: Problem): string {
-  return `${subjectName(problem)}: ${problem.message}`;
 }
 
 function describeSize({ nodes, routers, pools, services }: PageReport): string {

@@ -6,7 +6,7 @@ import { fakeCluster } from "../cluster-fake.ts";
 import { type PageReport, pageReportOf } from "./page-report.ts";
 import { search } from "./placement.ts";
 import { serviceDetailsOf } from "./service-details.ts";
-import { summaryOf } from "./summary.ts";
+import { describeProblem, incidentForHeadline, summaryOf } from "./summary.ts";
 import { podWiresOf, uplinksOf } from "./wiring.ts";
 
 const healthy = fakeCluster({ nodes: 3, services: 5 });
@@ -33,6 +33,27 @@ describe("the summary", () => {
     ],
   ])("is %s: %s", (tone, title, snapshot) => {
     expect(summaryOf(reportOf(snapshot))).toEqual({ tone, title });
+  });
+
+  test.each([
+    ["there is no error", true, failed],
+    [
+      "the failed node causes the errors",
+      true,
+      { ...failed, endpointSlices: healthy.endpointSlices },
+    ],
+    ["a Service has no IP", false, { ...failed, services: [...failed.services, service("new")] }],
+  ])("if %s, shows a failover: %s", (_, isShown, snapshot) => {
+    const report = reportOf(snapshot);
+    expect(report.incidents[0]).toMatchObject({ from: "node1" });
+    expect(incidentForHeadline(report) !== undefined).toBe(isShown);
+  });
+
+  test("says what to do about a pool without an advertisement", () => {
+    const { problems } = reportOf({ ...healthy, l2Advertisements: [], l2Statuses: [] });
+    expect(describeProblem(problems[0] ?? expect.fail("no problem"))).toMatch(
+      /includes pool "office".* Add "office" to spec\.ipAddressPools of an L2Advertisement/,
+    );
   });
 });
 

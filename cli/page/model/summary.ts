@@ -1,7 +1,8 @@
 /** The state of the whole cluster in one line, and problems without repetitions. */
-import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
 import { countStates } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
+import type { Incident } from "./incidents.ts";
 import type { MapNode, MapService, PageReport } from "./page-report.ts";
 
 /** The color of a state. */
@@ -40,6 +41,24 @@ export function summaryOf({ services, nodes, problems }: PageReport): Summary {
 function describeServices(services: PageReport["services"]): string {
   if (services.length === 0) return "There is no Service of type LoadBalancer yet.";
   return `${listOf(countStates(services), Infinity)}.`;
+}
+
+/**
+ * Returns the latest move of a VIP, if the headline may show it. Beside an error, a move reads as
+ * the cause, so every error must be about the node that the VIPs have left.
+ */
+export function incidentForHeadline({ incidents, problems }: PageReport): Incident | undefined {
+  const [latest] = incidents;
+  const isRelated = ({ reason, subject }: Problem): boolean =>
+    reason === "NodeDown" && subject.name === latest?.from;
+  return problems.filter(isError).every(isRelated) ? latest : undefined;
+}
+
+/** Describes a problem for the headline, with its next step. A command would be too long there. */
+export function describeProblem(problem: Problem): string {
+  const { message, nextStep, command } = problem;
+  const where = command === undefined ? "" : " The command is under Problems.";
+  return `${subjectName(problem)}: ${message} ${nextStep}${where}`;
 }
 
 /** Returns the color of a Service. It's green only if a connection test has reached the Service. */
