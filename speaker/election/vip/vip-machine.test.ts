@@ -357,7 +357,9 @@ describe("a leader", () => {
 
   test("16. yields a provisional claim to any live leader while it's isolated", () => {
     const event = { kind: "liveLeader", mac: "host", yields: false } as const;
-    expect(react({ ...leader, term: 0 }, event, { isIsolated: true })).toEqual({ state: conflict });
+    expect(react({ ...leader, term: 0 }, event, { isIsolated: true })).toEqual({
+      state: { ...conflict, deadline: 2_000 },
+    });
   });
 
   test("17. defends the VIP at most every 3 s", () => {

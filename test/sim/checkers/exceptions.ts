@@ -53,7 +53,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: followsAmnesia,
   },
   {
-    event: "A VIP is withdrawn while its leader is away or lacks the API server",
+    event: "A VIP is withdrawn while its leader is away, or lacks a link or the API server",
     bound: "The VIP moves once",
     metalLb: "Moves it, and later moves it back",
     allowsCut: returnsWithoutLeader,
@@ -124,7 +124,9 @@ function followsAmnesia({ history, at, address, from, to }: Cut): boolean {
 
 function returnsWithoutLeader({ history, since, address, from, to }: Cut): boolean {
   const isAway = (moment: Moment): boolean =>
-    !moment.speakerWorks(from) || !moment.canTalk(from, to);
+    !moment.speakerWorks(from) ||
+    !moment.canTalk(from, to) ||
+    moment.linkTo(from, address)?.carrier !== true;
   const missesIt = (moment: Moment): boolean =>
     [from, to].some((id) => !moment.node(id).isWatching || !moment.node(id).isOn);
   return history
@@ -132,21 +134,22 @@ function returnsWithoutLeader({ history, since, address, from, to }: Cut): boole
     .some((span) => history.lasted(0, span.to, isAway) || history.lasted(0, span.from, missesIt));
 }
 
-function hasAnnouncedBlindly(
-  { cluster, history, since, client, address }: Cut,
-  id: NodeId,
-): boolean {
-  const network = interfaceTo(address);
+function hasAnnouncedBlindly(cut: Cut, id: NodeId): boolean {
+  const { cluster, history, since, client, address } = cut;
   const tookAt = cluster.nodes[id]?.tookAt(address) ?? 0;
-  const isBlind = (moment: Moment): boolean =>
-    !moment.receives(id) && moment.linkTo(id, address)?.carrier === true;
-  const { facts } = history.at(tookAt + TICK_MS);
+  const then = history.at(tookAt + TICK_MS);
   const isHeard =
-    history.at(tookAt + TICK_MS).isAttached(id, network) && !facts.links.isBlocked(id, client);
-  return history.spans(since, isBlind).some(({ from, to }) => {
-    const isLong = to - from > STATED_MS.silence - 2 * TICK_MS;
-    return isHeard && isLong && tookAt > from && tookAt < to + STATED_MS.recovery;
+    then.isAttached(id, interfaceTo(address)) && !then.facts.links.isBlocked(id, client);
+  const isAlone = (moment: Moment): boolean =>
+    moment.node(id).links.some(({ carrier, noArp }) => carrier && !noArp) &&
+    !moment.nodes.some((other) => other.id !== id && moment.exchangePackets(id, other.id));
+  const wasBlind = history
+    .spans(tookAt - STATED_MS.recovery, (moment) => !moment.receives(id))
+    .some(({ from }) => from < tookAt);
+  const wasAlone = history.spans(since, isAlone).some(({ from, to }) => {
+    return Math.min(to, tookAt) - from > STATED_MS.silence - 2 * TICK_MS;
   });
+  return isHeard && wasBlind && wasAlone;
 }
 
 function isMisled({ cluster, ms }: Outage): boolean {
@@ -214,6 +217,9 @@ function isUnnoticed({ cluster, moment, address, client, ms }: Outage): boolean 
     const looksFine = ({ id }: NodeFacts): boolean =>
       moment.canTalk(id, leader) &&
       (isDelayed || interfaceKey(moment, id, row) <= interfaceKey(moment, leader, row));
+    const { stopReason, isAbandoned } = moment.node(leader);
+    const isRestarting = stopReason === "update" && !isAbandoned;
+    if (isRestarting) return able.some(({ id }) => moment.exchangePackets(id, leader));
     return moment.speakerWorks(leader) && able.some(looksFine);
   });
 }

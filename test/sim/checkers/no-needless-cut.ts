@@ -140,15 +140,10 @@ function isOutranked(cut: Cut): boolean {
 }
 
 /** By how much the node's key 1 is better than that of the connection's node. */
-function advantageOf(
-  moment: Moment,
-  id: NodeId,
-  { from, address }: Cut,
-  needsLink = true,
-): number | undefined {
+function advantageOf(moment: Moment, id: NodeId, { from, address }: Cut): number | undefined {
   const row = moment.row(address);
   if (row === undefined || !moment.isEligible(id, address)) return undefined;
-  return interfaceKey(moment, id, row, needsLink) - interfaceKey(moment, from, row, needsLink);
+  return interfaceKey(moment, id, row) - interfaceKey(moment, from, row);
 }
 
 function byConfiguration(cut: Cut, id: NodeId): boolean {
@@ -169,7 +164,10 @@ function byInterfaces(cut: Cut, id: NodeId): boolean {
   const isAhead: Condition = (moment) => (advantageOf(moment, id, cut) ?? 0) > 0;
   const hasLink = (moment: Moment, each: NodeId): boolean =>
     moment.linkTo(each, address)?.carrier === true;
-  const hasBetterSubnets: Condition = (moment) => (advantageOf(moment, id, cut, false) ?? 0) > 0;
+  const row = history.present.row(address);
+  const hasBetterSubnets: Condition = (moment) =>
+    row !== undefined &&
+    interfaceKey(moment, id, row, false) > interfaceKey(moment, from, row, false);
   // A speaker that starts can't know how recent a change is.
   const startsAhead: Condition = (moment) =>
     (moment.node(id).isStarting || moment.node(from).isStarting) && isAhead(moment);

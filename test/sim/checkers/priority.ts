@@ -24,9 +24,10 @@ export const MATCH = { none: 0, routed: 1, inSubnet: 10, own: 100 } as const;
 export function interfaceKey(
   moment: Moment,
   id: NodeId,
-  { group, candidates }: AddressRow,
+  row: AddressRow,
   needsLink = true,
 ): number {
+  const { group, candidates } = row;
   const named = candidates.find(({ node }) => node === nodeName(id))?.interfaces;
   const links = moment.node(id).links.filter(({ name, carrier, noArp, master }) => {
     return (
@@ -43,8 +44,10 @@ export function interfaceKey(
     const isInside = named !== undefined || isInSubnet({ addresses: own }, address);
     return isInside ? MATCH.inSubnet : MATCH.routed;
   };
-  const rows = moment.facts.rows.filter((row) => row.group === group);
-  return rows.map(matchOf).reduce((sum, match) => sum + match, 0);
+  const others = moment.facts.rows.filter(
+    (each) => each.group === group && each.address !== row.address,
+  );
+  return [row, ...others].map(matchOf).reduce((sum, match) => sum + match, 0);
 }
 
 /**
