@@ -5,6 +5,7 @@ import { WEBHOOK_LIMITS } from "../../controller/webhook/port-limits.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
 import { EVENT_BURST, EVENT_REFILL_MS } from "../../lib/kube/event-recorder.ts";
 import { MAX_REPORTS } from "../../lib/status/speaker-status.ts";
+import { MAX_WITHDRAWALS } from "../../speaker/election/claims/withdrawals.ts";
 import { MAX_CLAIMS, MAX_INTERFACES, MAX_PEERS } from "../../speaker/election/messages/message.ts";
 import { MAX_CLIENTS } from "../../speaker/layer2/reverse-path.ts";
 import { MAX_TESTED_PORTS } from "../../speaker/main-thread/connection-test/service-outcome.ts";
@@ -21,6 +22,11 @@ const LIMITS: readonly {
     what: "Addresses that a node announces",
     limit: MAX_CLAIMS,
     effect: "Further addresses can get a second leader",
+  },
+  {
+    what: "Withdrawn VIPs that return to their last leader",
+    limit: MAX_WITHDRAWALS,
+    effect: "The oldest return to their first node in rank",
   },
   { what: "Nodes with a speaker", limit: MAX_PEERS + 1, effect: "Further speakers are ignored" },
   {

@@ -9,7 +9,7 @@ import { WITHDRAWAL_MS } from "../timing.ts";
 import type { OwnClaims } from "./own-claims.ts";
 
 /** The most withdrawn addresses that a speaker remembers. It forgets the oldest ones first. */
-const MAX_WITHDRAWALS = 5_000;
+export const MAX_WITHDRAWALS = 5_000;
 
 /** The addresses that were withdrawn recently, whichever node led them. */
 export class Withdrawals {

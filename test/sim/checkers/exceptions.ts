@@ -41,10 +41,12 @@ export interface Exception {
   readonly bound: string;
   /** What MetalLB does in the same event. */
   readonly metalLb: string;
+  /** These two recognize the event. They are missing if the simulation can't produce it. */
   readonly allowsCut?: (cut: Cut) => boolean;
   readonly allowsOutage?: (outage: Outage) => boolean;
 }
 
+/** The exceptions that cut connections come first, and then those that cause outages. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
     event: "A speaker starts, and no other one can tell it who leads",
@@ -100,9 +102,14 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     event: "The leader answers ARP but drops IP, and no other node has a quorum or the API server",
-    bound: "None",
+    bound: "As long as that lasts",
     metalLb: "Both nodes answer",
     allowsOutage: isUndecidable,
+  },
+  {
+    event: "The leader's speaker runs and its Node is Ready, but kube-proxy is broken",
+    bound: "As long as that lasts. The connection test reports it",
+    metalLb: "The same, without a report",
   },
 ];
 

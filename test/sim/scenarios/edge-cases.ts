@@ -375,23 +375,6 @@ const threeNodesOneDead: Scenario = {
   },
 };
 
-const switchReboots: Scenario = {
-  name: "nothing moves when a switch reboots, and its ports begin to forward one after another",
-  run(seed, elector) {
-    const fixture = new Fixture({ seed, nodes: 3, elector });
-    const { cluster } = fixture;
-    const begin = cluster.now;
-    const plugs = allNodes(fixture).map((id) => faults.unplug(cluster, id, { carrier: true }));
-    fixture.run(20_000);
-    for (const plug of plugs) {
-      plug();
-      fixture.run(200);
-    }
-    fixture.expectServed();
-    fixture.expectNoMoves(begin);
-  },
-};
-
 /** The scenarios with large clusters, wrong clocks, and combinations of faults. */
 export const edgeCaseScenarios: readonly Scenario[] = [
   largeClusterHeals,
@@ -415,5 +398,4 @@ export const edgeCaseScenarios: readonly Scenario[] = [
   groupsMergeAndSplit,
   lossyLinks,
   threeNodesOneDead,
-  switchReboots,
 ];

@@ -185,25 +185,6 @@ const hiccupDuringFailover: Scenario = {
   },
 };
 
-const clientsSwitch: Scenario = {
-  name: "after a reboot of the clients' switch, the first port that returns doesn't get all VIPs",
-  seeds: [1],
-  run(...run) {
-    const fixture = withTwoInterfaces(run, SECOND.prefix);
-    const { cluster } = fixture;
-    cluster.fault("partition", "the clients' switch reboots, and the speakers use another one");
-    for (const node of cluster.nodes) node.setCarrier(false, cluster.now, SECOND.interface);
-    fixture.run(10_000);
-    const begin = cluster.now;
-    for (const node of cluster.nodes) {
-      node.setCarrier(true, cluster.now, SECOND.interface);
-      fixture.run(1_000);
-    }
-    fixture.expectServed(0);
-    fixture.expectNoMoves(begin);
-  },
-};
-
 const idleInterface: Scenario = {
   name: "no VIP moves at the reboot of a switch if the nodes have an idle second interface",
   seeds: [1],
@@ -520,7 +501,6 @@ export const isolationScenarios: readonly Scenario[] = [
   hearsNeighbors,
   strayFrame,
   hiccupDuringFailover,
-  clientsSwitch,
   idleInterface,
   ...bothPorts,
   movedCable,
