@@ -136,6 +136,7 @@ export function contextOf(given: ContextOptions = {}): VipContext {
     failback,
     readiness,
     withdrawals: new Withdrawals(own),
+    lacksOwnAddress: () => false,
     lostLinks: () => [],
     metalLbNodes: new Set(given.metalLbNodes),
     isIsolated,

@@ -6,8 +6,8 @@
  *   With 20 seeds or more, every kind of event must happen.
  * - `--scenarios [--only TEXT] [--seed N] [--seeds N [--from N]]`: runs the scenarios whose name
  *   contains the text. With `--seeds`, it runs the fast ones with this number of seeds.
- * - `--search [--sample N] [--only TEXT]`: tries each ordinary event alone, and all pairs of them, or
- *   a fixed sample of N cases. `--case TEXT` repeats one case.
+ * - `--search [--sample N] [--only TEXT]`: tries each ordinary event alone and in pairs, or a fixed
+ *   sample of N such cases. `--case TEXT` repeats one case.
  * - `--rules [--only TEXT]`: switches each rule of the election off. Its scenario must fail.
  * - `--mutants`: runs elections with a deliberate defect. A checker must detect each one.
  * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of

@@ -24,6 +24,8 @@ export interface VipContext {
   readonly failback: "sticky" | "rank";
   /** Whether this node receives no frames, or has received them again only for a short time. */
   isIsolated(): boolean;
+  /** Whether this node has lost its own IP address, and with it all other members. */
+  lacksOwnAddress(): boolean;
   /** The interfaces of this node that have lost their links, as they were before. */
   lostLinks(): readonly NetworkInterface[];
   /** The time of day, in Unix milliseconds. */

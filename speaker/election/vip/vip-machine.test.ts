@@ -19,6 +19,7 @@ const HEALTHY: View = {
   hasQuorum: true,
   isEligible: true,
   isAllowed: true,
+  lacksOwnAddress: false,
   wasWithdrawn: false,
   whyIneligible: "NotEligible",
   isIsolated: false,

@@ -142,7 +142,7 @@ function returnsWithoutLeader({ history, since, address, from, to }: Cut): boole
 }
 
 function hasAnnouncedBlindly(cut: Cut, id: NodeId): boolean {
-  const { cluster, history, since, client, address } = cut;
+  const { cluster, history, at, openedAt, client, address } = cut;
   const tookAt = cluster.nodes[id]?.tookAt(address) ?? 0;
   const then = history.at(tookAt + TICK_MS);
   const isHeard =
@@ -153,6 +153,8 @@ function hasAnnouncedBlindly(cut: Cut, id: NodeId): boolean {
   const wasBlind = history
     .spans(tookAt - STATED_MS.recovery, (moment) => !moment.receives(id))
     .some(({ from }) => from < tookAt);
+  // The wrong entry can stay in a cache until the next announcement, if the VIP is withdrawn.
+  const since = at - openedAt < STATED_MS.service ? at - STATED_MS.refresh : cut.since;
   const wasAlone = history.spans(since, isAlone).some(({ from, to }) => {
     return Math.min(to, tookAt) - from > STATED_MS.silence - 2 * TICK_MS;
   });

@@ -91,11 +91,9 @@ function couldNotServe(cut: Cut): boolean {
  */
 function losesSplitBrain(cut: Cut): boolean {
   const { cluster, history, address, from, to, openedAt } = cut;
-  const opening = history.at(openedAt);
   const hasKeptSpeaker = !history.lasted(0, openedAt, (moment) => !moment.node(to).hasSpeaker);
   const wasLeader = (cluster.nodes[to]?.tookAt(address) ?? Infinity) <= openedAt;
-  const wasApart = !opening.speakerWorks(to) || !opening.canTalk(from, to);
-  if (hasKeptSpeaker && (wasLeader || wasApart)) return true;
+  if (hasKeptSpeaker && wasLeader) return true;
   return history.present.nodes.some(({ id }) => id !== from && wasOutOfReach(cut, id));
 }
 
