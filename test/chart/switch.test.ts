@@ -187,8 +187,8 @@ test("keeps frr-k8s while it has routers, and leads to the steps that work", asy
 
   await expectRefusal(/would delete frr-k8s.* follow \S*guides\/migrate-step-by-step\.md/);
   await writeFrrConfiguration("metallb-node1", [{ asn: 64512 }]);
-  await writeFrrConfiguration("learn-routes", [{ asn: 64512 }]);
-  const unread = /Herald doesn't read .*: metallb-system\/learn-routes\./;
+  await writeFrrConfiguration("metallb-imports", [{ asn: 64512 }]);
+  const unread = /Herald doesn't read .*: metallb-system\/metallb-imports\./;
   await expectRefusal(unread);
   expect([await objectsOf("metallb"), await objectsOf("herald")]).toEqual([objects, ""]);
 
@@ -199,7 +199,12 @@ test("keeps frr-k8s while it has routers, and leads to the steps that work", asy
   });
   onTestFinished(() => guide.close());
   await expect(guide.run("Switch step by step")).rejects.toThrow(unread);
-  await shell.run(`kubectl delete frrconfiguration learn-routes ${HERE}`);
+  await guide.run("Undo the steps");
+  expect(
+    await shell.run(`kubectl get deployments ${HERE} --output 'jsonpath={..spec.replicas}'`),
+  ).toBe("1 1");
+
+  await shell.run(`kubectl delete frrconfiguration metallb-imports ${HERE}`);
   const flags = /^ {4}(--set .*)/m.exec(await guide.run("Switch step by step").catch(String))?.[1];
   await guide.run("Switch step by step", (step) => step.replace("--take-ownership", `$& ${flags}`));
   expect(await shell.run(`kubectl get daemonsets ${HERE} --output name`)).toBe(
@@ -395,13 +400,14 @@ async function configure(): Promise<void> {
   await writeCertificates("controller");
 }
 
-/** Writes an FRRConfiguration, as a user or MetalLB's speaker does. No pod answers its webhook. */
+/** Writes an FRRConfiguration for node1, as its speaker or a user does. Its webhook has no pod. */
 async function writeFrrConfiguration(name: string, routers: readonly object[]): Promise<void> {
   const type = { apiVersion: "frrk8s.metallb.io/v1beta1", kind: "FRRConfiguration" };
   const webhook = "validatingwebhookconfiguration/frr-k8s-validating-webhook-configuration";
+  const nodeSelector = { matchLabels: { "kubernetes.io/hostname": "node1" } };
   await shell.run(
     `kubectl delete ${webhook} --ignore-not-found; kubectl create ${HERE} --filename -`,
-    JSON.stringify({ ...type, metadata: { name }, spec: { bgp: { routers } } }),
+    JSON.stringify({ ...type, metadata: { name }, spec: { nodeSelector, bgp: { routers } } }),
   );
 }
 

@@ -27,8 +27,9 @@ MetalLB's speakers doesn't keep the routes. In layer 2 mode, it runs too, but ha
 {{- range (lookup "frrk8s.metallb.io/v1beta1" "FRRConfiguration" (ternary "" .Release.Namespace $deletesFrrK8s) "").items -}}
 {{- if or (dig "spec" "bgp" "routers" "" .) (dig "spec" "raw" "rawConfig" "" .) -}}
 {{- $usesBgp = true -}}
-{{- /* MetalLB's speakers write one for each node, named metallb-NODE. */ -}}
-{{- if not (hasPrefix "metallb-" .metadata.name) }}{{ $own = append $own (printf "%s/%s" .metadata.namespace .metadata.name) }}{{ end -}}
+{{- /* Each of MetalLB's speakers writes one that selects its node, named metallb-NODE. */ -}}
+{{- $node := dig "spec" "nodeSelector" "matchLabels" "kubernetes.io/hostname" "" . -}}
+{{- if ne .metadata.name (print "metallb-" $node) }}{{ $own = append $own (printf "%s/%s" .metadata.namespace .metadata.name) }}{{ end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
