@@ -25,7 +25,7 @@ function copy(): string {
   const root = mkdtempSync(join(tmpdir(), "herald-publication-"));
   const others = [
     "{.oxfmtrc.json,package.json,Dockerfile}",
-    "{charts/herald/Chart.yaml,lib/documentation.ts}",
+    "{charts/herald/Chart.yaml,charts/herald/dashboards/*,lib/documentation.ts}",
     "scripts/prepare-*",
     "test/{chart,kind}/*.ts",
   ];
@@ -129,6 +129,7 @@ describe("after the command", () => {
     const { stdout } = spawnSync(process.execPath, ["-e", print], { cwd: root, encoding: "utf8" });
     expect(stdout).toBe(`${home}/blob/v${heraldVersion}/docs/faq.md\n`);
     expect(read(root, "charts/herald/Chart.yaml")).toContain(`\nhome: ${home}\n`);
+    expect(read(root, "charts/herald/dashboards/herald.json")).not.toMatch(/[^/]docs\//);
     expect(read(root, "Dockerfile")).toContain(`org.opencontainers.image.source=${home} `);
   });
 

@@ -64,6 +64,8 @@ const HOME = "https://github.com/OWNER/herald";
 const SOURCE_CHANGES: Readonly<Record<string, Change>> = {
   "lib/documentation.ts": ['REPOSITORY: string = ""', `REPOSITORY: string = "${HOME}"`],
   "charts/herald/Chart.yaml": [/^keywords:/m, `home: ${HOME}\n$&`],
+  // Users import this file into Grafana as it is.
+  "charts/herald/dashboards/herald.json": [/(?<=\]\()docs\//g, `${HOME}/blob/main/docs/`],
   Dockerfile: [/^LABEL /m, `$&org.opencontainers.image.source=${HOME} \\\n      `],
 };
 

@@ -43,7 +43,7 @@ describe("the dashboard", () => {
           labels: { grafana_dashboard: "1" },
           annotations: { grafana_folder: "Network" },
         },
-        data: { "herald.json": text.replaceAll("](docs/", `](${pageUrl("")}`) },
+        data: { "herald.json": text.replaceAll(/\]\([^)]*docs\//g, `](${pageUrl("")}`) },
       });
     },
   );

@@ -18,6 +18,7 @@ metadata:
   {{- end }}
 data:
   herald.json: |
-    {{- $.Files.Get "dashboards/herald.json" | replace "\"query\": \"\"" $excluded | replace "](docs/" (printf "](%s" (include "herald.pages" $)) | nindent 4 }}
+    {{- $dashboard := $.Files.Get "dashboards/herald.json" | replace "\"query\": \"\"" $excluded }}
+    {{- regexReplaceAll "\\]\\([^)]*docs/" $dashboard (printf "](%s" (include "herald.pages" $)) | nindent 4 }}
 {{- end }}
 {{- end }}
