@@ -114,7 +114,14 @@ describe.each([
     expect(await key()).toBe(rotatedKey);
     expect(await read("validatingwebhookconfigurations", "..caBundle")).not.toBe("");
 
-    await open("back-up-and-restore", {}).run("Back up and restore");
+    // The backup also replaces a pool that has changed since.
+    const change = `kubectl patch ipaddresspool first-pool ${HERE} --type=merge \
+      --patch '{"spec": {"addresses": ["192.0.2.0/24"]}}'`;
+    const restore = "kubectl apply -f bgp-passwords.yaml -f herald-config.yaml";
+    await open("back-up-and-restore", {}).run("Back up and restore", (step) =>
+      step.includes("helm get values") ? `${step}${change}\n${restore}\n` : step,
+    );
+    expect(await read("ipaddresspools", "..spec.addresses")).toContain("192.168.1.240");
 
     await shell.run(`helm uninstall herald ${HERE}`);
     expect(await objectsWith("app.kubernetes.io/instance=herald")).toEqual([]);
