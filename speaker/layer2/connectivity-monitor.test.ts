@@ -128,10 +128,19 @@ describe("a frame of another host", () => {
     ).toEqual([true, false, true]);
   });
 
-  test("counts only on the interface with the node's address, if there is one", () => {
+  test("counts only on the interface with the node's address, while it has that address", () => {
     expect(monitor.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(false);
     monitor.setInterfaces([eth1]);
-    expect(monitor.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(true);
+    expect([ETH0, ETH1].map((index) => monitor.frame(index, answer(GATEWAY_MAC), 0))).toEqual([
+      false,
+      false,
+    ]);
+  });
+
+  test("counts on any interface if no usable one has ever had that address", () => {
+    const other = new ConnectivityMonitor();
+    other.setInterfaces([eth1]);
+    expect(other.frame(ETH1, answer(GATEWAY_MAC), 0)).toBe(true);
   });
 
   test("isn't one that this host sent on any of its interfaces", () => {

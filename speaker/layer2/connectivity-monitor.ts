@@ -53,8 +53,9 @@ const SOURCE = { start: 6, end: 12 } as const;
  */
 export class ConnectivityMonitor {
   #interfaces: readonly NetworkInterface[] = [];
-  /** The index of the interface with the node's address. Others may lead only to local pods. */
+  /** The index of the interface that has the node's address, or had it last. */
   #nodeInterface: number | undefined;
+  #hasNodeAddress = true;
   #ownMacs: ReadonlySet<MacAddress> = new Set();
   #reportedAt: Instant = LONG_AGO;
   #gateway: Gateway | undefined;
@@ -71,7 +72,9 @@ export class ConnectivityMonitor {
   /** Sets the usable interfaces of this node. */
   setInterfaces(interfaces: readonly NetworkInterface[]): void {
     this.#interfaces = interfaces;
-    this.#nodeInterface = interfaces.find(({ isNodeInterface }) => isNodeInterface === true)?.index;
+    const own = interfaces.find(({ isNodeInterface }) => isNodeInterface === true);
+    this.#nodeInterface = own?.index ?? this.#nodeInterface;
+    this.#hasNodeAddress = own !== undefined;
     this.#ownMacs = new Set(interfaces.map(({ mac }) => parseMacAddress(mac)));
   }
 
@@ -103,6 +106,8 @@ export class ConnectivityMonitor {
     // between the nodes can be a direct cable without other traffic.
     const leadsOutside = [this.#nodeInterface ?? interfaceIndex, this.#gateway?.interfaceIndex];
     if (!leadsOutside.includes(interfaceIndex)) return false;
+    // Without its address, the node reaches no member, although ARP works.
+    if (interfaceIndex === this.#nodeInterface && !this.#hasNodeAddress) return false;
     if (bytes.length < SOURCE.end) return false;
     const source = macAddressFromBytes(bytes.subarray(SOURCE.start, SOURCE.end));
     if (this.#ownMacs.has(source)) return false;

@@ -23,7 +23,8 @@ const NONCE_OFFSET = 2;
 const FLAGS_OFFSET = 7;
 const MAC_OFFSET = 8;
 const QUORUM_FLAG = 0x01;
-const SYNCED_FLAG = 2;
+const SYNCED_FLAG = 0x02;
+const UNSURE_FLAG = 0x04;
 
 /** What a leader or its proxy responder says about itself in its reply to an ARP probe. */
 export interface LeaderIdentity {
@@ -31,6 +32,8 @@ export interface LeaderIdentity {
   readonly hasQuorum: boolean;
   /** Whether the speaker's view of the Services and Nodes is up to date with the API server. */
   readonly isSynced: boolean;
+  /** The speaker is isolated, and its claim on the probed address is only provisional. */
+  readonly isUnsure?: boolean;
   /**
    * The lowest MAC address of the speaker's node. It's in the token because the network may rewrite
    * the MAC addresses of the frame.
@@ -60,7 +63,10 @@ export function encodeLeaderToken(probe: Uint8Array, leader: LeaderIdentity): Ui
   const token = new Uint8Array(TOKEN_LENGTH);
   token.set(MAGIC);
   token.set(invertedNonce(probe), NONCE_OFFSET);
-  token[FLAGS_OFFSET] = (leader.hasQuorum ? QUORUM_FLAG : 0) | (leader.isSynced ? SYNCED_FLAG : 0);
+  token[FLAGS_OFFSET] =
+    (leader.hasQuorum ? QUORUM_FLAG : 0) |
+    (leader.isSynced ? SYNCED_FLAG : 0) |
+    (leader.isUnsure === true ? UNSURE_FLAG : 0);
   token.set(macAddressToBytes(parseMacAddress(leader.mac)), MAC_OFFSET);
   return token;
 }
@@ -77,6 +83,7 @@ export function decodeLeaderToken(
   return {
     hasQuorum: ((reply[FLAGS_OFFSET] ?? 0) & QUORUM_FLAG) !== 0,
     isSynced: ((reply[FLAGS_OFFSET] ?? 0) & SYNCED_FLAG) !== 0,
+    ...(((reply[FLAGS_OFFSET] ?? 0) & UNSURE_FLAG) !== 0 && { isUnsure: true }),
     mac: macAddressFromBytes(reply.subarray(MAC_OFFSET, TOKEN_LENGTH)),
   };
 }

@@ -102,13 +102,16 @@ test.each(ENUMS)("the plugin and the controller go on after a new %s %s", async 
   expect(await announcedStatusIn(client)).toBe("True");
 });
 
-test.each([
-  { of: "member", message: MESSAGES.gossip, state: "suspect" },
-  { of: "claim", message: MESSAGES.update, state: "releasing" },
-])("a speaker skips a $of with a new state, and reads the rest", ({ message, state }) => {
-  const entry = new RegExp(`{[^{}]*"${state}"[^{}]*},`);
-  const text = encodeMessage(message);
-  const rest = decodeMessage(text.replace(entry, ""));
-  expect([message, undefined]).not.toContainEqual(rest);
-  expect(decodeMessage(text.replace(state, NEW))).toEqual(rest);
+test("a speaker skips a member with a new state, and reads the rest", () => {
+  const text = encodeMessage(MESSAGES.gossip);
+  const rest = decodeMessage(text.replace(/{[^{}]*"suspect"[^{}]*},/, ""));
+  expect([MESSAGES.gossip, undefined]).not.toContainEqual(rest);
+  expect(decodeMessage(text.replace("suspect", NEW))).toEqual(rest);
+});
+
+test("a speaker reads a claim with a new state as one that doesn't lead", () => {
+  const text = encodeMessage(MESSAGES.update);
+  const former = decodeMessage(text.replace("releasing", "former"));
+  expect([MESSAGES.update, undefined]).not.toContainEqual(former);
+  expect(decodeMessage(text.replace("releasing", NEW))).toEqual(former);
 });

@@ -25,6 +25,7 @@ test.each<[string, Partial<NodeClaim>, Partial<NodeClaim>]>([
 const identity: LeaderIdentity = { hasQuorum: false, isSynced: false, mac: "02" };
 
 test.each<[string, Partial<LeaderIdentity>, Partial<LeaderIdentity>]>([
+  ["a leader that is sure", {}, { isUnsure: true, hasQuorum: true, isSynced: true, mac: "01" }],
   ["the quorum", { hasQuorum: true }, { isSynced: true, mac: "01" }],
   ["the node that reaches the API server", { isSynced: true }, { mac: "01" }],
   ["the lower MAC address", { mac: "01" }, {}],

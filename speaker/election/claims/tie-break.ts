@@ -32,11 +32,13 @@ export function beats(a: NodeClaim, b: NodeClaim): boolean {
 }
 
 /**
- * Whether this leader yields to another leader that it knows only from ARP or NDP. The leader with
- * a quorum stays, then the one that reaches the API server, and then the one with the lower MAC
- * address. Both can have a quorum if one of them hasn't heard of a new node.
+ * Whether this leader yields to another leader that it knows only from ARP or NDP. A leader that is
+ * unsure yields. Otherwise, the leader with a quorum stays, then the one that reaches the API
+ * server, and then the one with the lower MAC address. Both can have a quorum if one of them hasn't
+ * heard of a new node.
  */
 export function yieldsTo(own: LeaderIdentity, other: LeaderIdentity): boolean {
+  if ((own.isUnsure === true) !== (other.isUnsure === true)) return own.isUnsure === true;
   if (own.hasQuorum !== other.hasQuorum) return !own.hasQuorum;
   return own.isSynced === other.isSynced ? other.mac < own.mac : other.isSynced;
 }

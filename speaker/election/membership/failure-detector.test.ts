@@ -266,9 +266,9 @@ describe("a node that is isolated", () => {
   test("is so until its members have been back for a second", () => {
     const network = new Network({ a: "alive" }).runUntil(0);
     network.isBusy = true;
-    network.now = 500;
-    network.detector.received(500);
-    const isolations = [1_499, 1_501].map((at) => network.runUntil(at).detector.isIsolated(at));
+    network.now = 900;
+    network.detector.received(900);
+    const isolations = [1_899, 1_901].map((at) => network.runUntil(at).detector.isIsolated(at));
     expect(isolations).toEqual([true, false]);
   });
 
@@ -298,8 +298,8 @@ describe("a node that is isolated", () => {
 
   test("waits no longer than the suspicion timeout if frames are rare", () => {
     const network = isolated();
-    for (let at = 600; at <= 6_000; at += 600) network.runUntil(at).detector.received(at);
-    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 4_120, isDown: true }]);
+    for (let at = 1_000; at <= 6_000; at += 1_000) network.runUntil(at).detector.received(at);
+    expect(network.runUntil(9_000).deaths).toMatchObject([{ at: 4_520, isDown: true }]);
   });
 });
 

@@ -97,7 +97,7 @@ export class FailureDetector {
   #nextDeadIndex = 0;
   #nextInterval: Instant = LONG_AGO;
   #receivedAt: Instant | undefined;
-  /** When this node last began to receive frames again. */
+  /** When this node last got its network back. */
   #reconnectedAt: Instant | undefined;
   /** When this node last missed a member after that. */
   #missedAt: Instant | undefined;
@@ -115,19 +115,22 @@ export class FailureDetector {
     return this.#observed;
   }
 
-  /**
-   * Whether this node receives no frames, or has only just begun to receive them again. Then it
-   * learns the claims of the others, and waits for those whose ports return later than its own.
-   */
+  /** Whether this node receives no frames, or is recovering from that. */
   isIsolated(now: Instant): boolean {
-    return (
-      !this.isReceiving(now) ||
-      (this.#isRecovering(now) && isWithin(LEARN_CLAIMS_MS, this.#missedAt, now))
-    );
+    return !this.isReceiving(now) || this.isRecovering(now);
+  }
+
+  /**
+   * Whether this node has only just got its network back. Then it learns the claims of the members,
+   * and waits for those whose ports return later than its own.
+   */
+  isRecovering(now: Instant): boolean {
+    const isWaiting = this.#mayWait(now) && isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
+    return isWaiting && this.isReceiving(now);
   }
 
   /** A member whose port returns in time is heard up to one probe interval later. */
-  #isRecovering(now: Instant): boolean {
+  #mayWait(now: Instant): boolean {
     return isWithin(RECOVERY_MS + this.#options.profile.probeIntervalMs, this.#reconnectedAt, now);
   }
 
@@ -162,9 +165,16 @@ export class FailureDetector {
 
   /** Records that a frame has arrived from another host. */
   received(now: Instant): void {
-    const wasSilent = this.#receivedAt !== undefined && !this.isReceiving(now);
-    if (wasSilent) [this.#reconnectedAt, this.#missedAt] = [now, now];
+    const silentMs = now - (this.#receivedAt ?? now);
+    if (!this.isReceiving(now) && silentMs >= this.#options.profile.outageMs) this.reconnected(now);
     this.#receivedAt = now;
+  }
+
+  /** Records that this node has got its network back, so that its recovery begins. */
+  reconnected(now: Instant): void {
+    this.#receivedAt = now;
+    this.#reconnectedAt = now;
+    this.#missedAt = now;
   }
 
   /** Records that this process didn't run for `lagMs`. That time doesn't count as an isolation. */
@@ -260,7 +270,7 @@ export class FailureDetector {
   /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
     const members = this.#options.membership.all();
-    if (this.#isRecovering(now) && members.some(({ state }) => state !== "alive")) {
+    if (this.#mayWait(now) && members.some(({ state }) => state !== "alive")) {
       this.#missedAt = now;
     }
     for (const [node, probe] of this.#probes) {

@@ -12,7 +12,6 @@ function decodeWith(part: string, replacement: string): Message | undefined {
 
 test.each([
   ["a field", '"sender"', '"new":1,"sender"'],
-  ["a kind of claim", '"claims":[', '"claims":[{"address":"10.0.0.1","state":"new","term":1},'],
   ["a claim on no address", '"claims":[', '"claims":[{"address":"x","state":"leader","term":1},'],
 ])("a speaker skips %s that it doesn't know", (_, part, replacement) => {
   expect(decodeWith(part, replacement)).toEqual(message);

@@ -76,7 +76,8 @@ export class ConflictDetector {
     // either, although it answers ARP.
     const isUnable = !leader.hasQuorum && !leader.isSynced && isConnected;
     // Ignore a member's proxy responder: this node's own failure detector watches that leader.
-    const isProxy = isRunning(member) && named !== undefined && named !== node;
+    const isWatched = isRunning(member) && !this.#context.isIsolated();
+    const isProxy = isWatched && named !== undefined && named !== node;
     return isUnable || isProxy ? undefined : { by: "leader", node };
   }
 

@@ -52,7 +52,7 @@ export class InterfaceChanges {
       this.#losses.start(name, now);
     }
     for (const [name, link] of after) {
-      const last = before.get(name) ?? this.#lost.get(name);
+      const last = before.get(name) ?? this.#originals.get(name) ?? this.#lost.get(name);
       if (!before.has(name) && !isFirst) this.#gains.start(name, now);
       if (last !== undefined && !haveSameSubnets(last, link)) this.#changeSubnets(last, link, now);
       this.#lost.delete(name);

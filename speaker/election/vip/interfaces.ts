@@ -96,6 +96,7 @@ function hostBitsOf({ address, prefixLength }: OwnAddress): number {
  * had recently, and a successor only those that it has had all the time.
  */
 export function interfacesAs(role: Role, all: readonly PeerInterface[]): readonly PeerInterface[] {
+  if (!all.some(({ isLost, isNew, former }) => isLost ?? isNew ?? former)) return all;
   let lists = byRole.get(all);
   if (lists === undefined) {
     const backup = all.filter(({ isLost }) => isLost !== true);

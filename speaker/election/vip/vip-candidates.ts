@@ -187,10 +187,11 @@ export class VipCandidates {
 
   /**
    * The priority with which a node competes for a VIP without a leader. The node that led the VIP
-   * last still counts as its leader.
+   * last still counts as its leader, unless it lacks the API server, and may not know of the VIP.
    */
   #priorityInVacancy(node: string, info = this.#infoOf(node)): Priority | undefined {
-    const isFormer = node === this.#formerLeader && this.isEligible(node);
+    const isFormer =
+      node === this.#formerLeader && this.isEligible(node) && info?.isSynced === true;
     return this.#priorityOf(node, isFormer ? "leader" : "backup", info);
   }
 
@@ -227,9 +228,12 @@ export class VipCandidates {
     const published = this.#infoOf(node);
     if (published === undefined) return undefined;
     // A leader without its link can't serve, so it doesn't wait for another node's new addresses.
-    const info = this.#hasLostLink(leader) ? withoutFormerSubnets(published) : published;
+    const hasLostLink = this.#hasLostLink(leader);
+    const info = hasLostLink ? withoutFormerSubnets(published) : published;
     const priority = this.#priorityOf(node, "successor", info);
     if (priority === undefined) return undefined;
+    // But no preference is worth a move to a node that can't reach the clients either.
+    if (hasLostLink && priority.interfaceScore <= leader.interfaceScore) return undefined;
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
     // advantage for a node whose own rules are stale too.
     const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));

@@ -24,8 +24,10 @@ export interface VipContext {
   readonly failback: "sticky" | "rank";
   /** Whether this node receives no frames, or has received them again only for a short time. */
   isIsolated(): boolean;
-  /** Whether this node has lost its own IP address, and with it all other members. */
-  lacksOwnAddress(): boolean;
+  /** Whether this node has only just got its network back. It's also isolated then. */
+  isRecovering(): boolean;
+  /** The interface that has lost this node's own IP address or its link, as it was before. */
+  detachedFrom(): NetworkInterface | undefined;
   /** The interfaces of this node that have lost their links, as they were before. */
   lostLinks(): readonly NetworkInterface[];
   /** The time of day, in Unix milliseconds. */

@@ -19,7 +19,8 @@ const HEALTHY: View = {
   hasQuorum: true,
   isEligible: true,
   isAllowed: true,
-  lacksOwnAddress: false,
+  isDetached: false,
+  isRecovering: false,
   wasWithdrawn: false,
   whyIneligible: "NotEligible",
   isIsolated: false,
@@ -354,13 +355,6 @@ describe("a leader", () => {
     const event = { kind: "liveLeader", mac: "host" } as const;
     expect(react(leader, { ...event, yields: true })).toEqual({ state: conflict });
     expect(react(leader, { ...event, yields: false })).toEqual({ state: leader });
-  });
-
-  test("16. yields a provisional claim to any live leader while it's isolated", () => {
-    const event = { kind: "liveLeader", mac: "host", yields: false } as const;
-    expect(react({ ...leader, term: 0 }, event, { isIsolated: true })).toEqual({
-      state: { ...conflict, deadline: 2_000 },
-    });
   });
 
   test("17. defends the VIP at most every 3 s", () => {

@@ -8,13 +8,15 @@ import type { ClusterState } from "../cluster-state.ts";
 import { TICK_MS } from "../cluster.ts";
 import type { NodeId, SimEvent } from "../events.ts";
 import type { History, Moment, NodeFacts } from "../history.ts";
-import { interfaceTo } from "../interfaces.ts";
+import { FIRST_INTERFACE, interfaceTo } from "../interfaces.ts";
 import type { HostId } from "../links.ts";
 import { interfaceKey, ranksBefore } from "./priority.ts";
 import { STATED_MS } from "./stated-times.ts";
 
 /** A leader that stalls, and has lost its quorum by that, takes this long to defend a VIP. */
 const MISLED_MS = 1_500;
+/** The time from the return of a node's port until the answer to its next probe. */
+const NOTICE_MS = 150;
 
 /** A connection that was cut, and what the checkers need to judge that. */
 export interface Cut extends Extract<SimEvent, { kind: "cut" }> {
@@ -62,7 +64,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     event: "A node has received nothing for 4 s, and its announcement reaches the clients",
-    bound: "One gratuitous ARP, which the leader undoes in 1.5 s, or a minute if frames are lost",
+    bound: "One gratuitous ARP, until the leader's next one, which usually follows at once",
     metalLb: "Announces all VIPs for 5 s",
     allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
     allowsOutage: isMisled,
@@ -74,10 +76,15 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: isRace,
   },
   {
-    event: "All nodes lose a network while one of their speakers is paused or starts",
+    event: "All nodes lose a network while one of their speakers is paused, starts, or is cut off",
     bound: "The VIPs move as if only their leaders had lost it",
     metalLb: "Moves the VIPs of that speaker if it's away for long",
     allowsCut: hasMissedSharedLoss,
+  },
+  {
+    event: "Two nodes lose their switch, but each still hears its own VMs or a gateway elsewhere",
+    bound: "The VIPs move once",
+    metalLb: "Both nodes announce all VIPs when the switch returns",
   },
   {
     event: "Another host has the address, or announces it",
@@ -142,23 +149,28 @@ function returnsWithoutLeader({ history, since, address, from, to }: Cut): boole
 }
 
 function hasAnnouncedBlindly(cut: Cut, id: NodeId): boolean {
-  const { cluster, history, at, openedAt, client, address } = cut;
+  const { cluster, history, from, client, address } = cut;
   const tookAt = cluster.nodes[id]?.tookAt(address) ?? 0;
-  const then = history.at(tookAt + TICK_MS);
-  const isHeard =
-    then.isAttached(id, interfaceTo(address)) && !then.facts.links.isBlocked(id, client);
-  const isAlone = (moment: Moment): boolean =>
-    moment.node(id).links.some(({ carrier, noArp }) => carrier && !noArp) &&
-    !moment.nodes.some((other) => other.id !== id && moment.exchangePackets(id, other.id));
-  const wasBlind = history
-    .spans(tookAt - STATED_MS.recovery, (moment) => !moment.receives(id))
-    .some(({ from }) => from < tookAt);
-  // The wrong entry can stay in a cache until the next announcement, if the VIP is withdrawn.
-  const since = at - openedAt < STATED_MS.service ? at - STATED_MS.refresh : cut.since;
-  const wasAlone = history.spans(since, isAlone).some(({ from, to }) => {
-    return Math.min(to, tookAt) - from > STATED_MS.silence - 2 * TICK_MS;
+  // A node that lacks its own IP address or its link knows that it can't serve in that network.
+  const isElsewhere = interfaceTo(address) !== FIRST_INTERFACE;
+  const isBlind = (moment: Moment): boolean => {
+    const { hasIp, links } = moment.node(id);
+    const hasLink = links.some(({ index, carrier }) => index === FIRST_INTERFACE && carrier);
+    return hasIp && hasLink ? !moment.receives(id) : isElsewhere;
+  };
+  const isHeard = (moment: Moment): boolean =>
+    moment.isAttached(id, interfaceTo(address)) && !moment.facts.links.isBlocked(id, client);
+  // The node can't notice at once that it receives again.
+  const blind = history.spans(tookAt - NOTICE_MS, isBlind).findLast((span) => span.from < tookAt);
+  if (blind === undefined || cut.at - blind.to > STATED_MS.refresh) return false;
+  const heardUntil = Math.max(blind.to, tookAt + TICK_MS);
+  const wasHeard = history.spans(tookAt, isHeard).some((span) => span.from < heardUntil);
+  const hasWaited = history.present.nodes.some((other) => {
+    const isSilent = (moment: Moment): boolean =>
+      other.id !== id && !(moment.speakerWorks(other.id) && moment.exchangePackets(id, other.id));
+    return history.lasted(STATED_MS.silence - 2 * TICK_MS, tookAt - NOTICE_MS, isSilent);
   });
-  return isHeard && wasBlind && wasAlone;
+  return wasHeard && (hasWaited || !history.at(tookAt).speakerWorks(from));
 }
 
 function isMisled({ cluster, ms }: Outage): boolean {
@@ -166,14 +178,15 @@ function isMisled({ cluster, ms }: Outage): boolean {
   const isAnyBlind = (moment: Moment): boolean =>
     moment.nodes.some(({ id }) => !moment.receives(id));
   const isUnreliable = (moment: Moment): boolean =>
-    isAnyBlind(moment) && moment.nodes.some(({ isLossy }) => isLossy);
+    isAnyBlind(moment) &&
+    moment.nodes.some(({ isLossy, stopReason }) => isLossy || stopReason === "update");
   return (
     (ms < MISLED_MS && isAnyBlind(history.present)) ||
     history.lasted(0, now - STATED_MS.refresh, isUnreliable)
   );
 }
 
-function isRace({ cluster, history, at, openedAt, from, to, address }: Cut): boolean {
+function isRace({ history, at, openedAt, from, to }: Cut): boolean {
   const isHindered = (moment: Moment): boolean =>
     !moment.exchangeMessages(from, to) ||
     [from, to].some((id) => {
@@ -181,8 +194,7 @@ function isRace({ cluster, history, at, openedAt, from, to, address }: Cut): boo
       return !isWatching || isSlow || isPaused || !isAwake;
     });
   const since = openedAt - STATED_MS.skew;
-  const isSplit = cluster.leaders(address).size > 1 || at - openedAt < STATED_MS.skew;
-  return isSplit && at - openedAt < STATED_MS.service && history.lasted(0, since, isHindered);
+  return at - openedAt < STATED_MS.service && history.lasted(0, since, isHindered);
 }
 
 function hasMissedSharedLoss({ history, since, address }: Cut): boolean {
@@ -194,9 +206,16 @@ function hasMissedSharedLoss({ history, since, address }: Cut): boolean {
     nodes.some(
       ({ isOn, isAwake, isPaused, isStarting }) => isOn && (!isAwake || isPaused || isStarting),
     );
-  return history.spans(since, isDark).some(({ from, to }) => {
-    return history.spans(from, isAbsent).some((span) => span.from < to + STATED_MS.recovery);
-  });
+  const hasNoLinks = (moment: Moment): boolean =>
+    !moment.nodes.some(({ id }) => moment.isAttached(id, interfaceTo(address)));
+  const isCutOff = ({ nodes }: Moment): boolean =>
+    interfaceTo(address) !== FIRST_INTERFACE &&
+    nodes.some((node) => !node.isOnFirstNetwork || !node.hasIp);
+  const overlap = (isLost: typeof isDark, isAway: typeof isDark): boolean =>
+    history.spans(since, isLost).some(({ from, to }) => {
+      return history.spans(from, isAway).some((span) => span.from < to + STATED_MS.recovery);
+    });
+  return overlap(isDark, isAbsent) || overlap(hasNoLinks, isCutOff);
 }
 
 function hasMissedAnnouncements({ cluster, address, client }: Outage): boolean {

@@ -44,6 +44,7 @@ function isUnexplained(cluster: ClusterState, { address, candidates }: AddressRo
   if (cluster.history.present.nodes.some(isRestarting)) return false;
   return candidates.some(({ node }) => {
     const id = nodeIdOf(node);
-    return cluster.nodes[id]?.isSettled === true && cluster.hasCurrentView(id);
+    const { hasSpeaker, hasIp, isOnFirstNetwork } = cluster.history.present.node(id);
+    return hasSpeaker && hasIp && isOnFirstNetwork && cluster.hasCurrentView(id);
   });
 }

@@ -153,6 +153,7 @@ function byConfiguration(cut: Cut, id: NodeId): boolean {
     const hasLink = moment.linkTo(from, address)?.carrier === true;
     const advantage = advantageOf(moment, id, cut) ?? -1;
     if (advantage > MATCH.own / 2 || (advantage > 0 && isNamed && hasLink)) return true;
+    if (!hasLink && advantage === 0 && moment.linkTo(id, address)?.carrier !== true) return false;
     return advantage >= 0 && compareConfiguration(row, id, from) > 0;
   });
 }

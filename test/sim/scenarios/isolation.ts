@@ -69,7 +69,7 @@ const lastNode = [2, 3].map((nodes): Scenario => ({
 const rareFrames: Scenario = {
   name: "rare frames don't keep the last node from taking over",
   run(seed, elector) {
-    for (const gapMs of [600, 900, 2_000, 3_900]) {
+    for (const gapMs of [500, 600, 900, 2_000, 3_900]) {
       const fixture = new Fixture({ seed, nodes: 2, isSilent: true, elector });
       faults.powerOffForGood(fixture.cluster, 1);
       askEvery(fixture, gapMs, 10_000);

@@ -1,0 +1,111 @@
+/** Scenarios in which a switch fails, in networks that the search doesn't have. */
+
+import { strict as assert } from "node:assert";
+import * as faults from "../faults.ts";
+import { FIRST_INTERFACE, SECOND } from "../interfaces.ts";
+import { type Scenario, Fixture } from "./fixture.ts";
+import { withTwoInterfaces } from "./subnets.ts";
+
+const FOREVER_MS = 1e6;
+
+/** Moves the default route of all nodes to the second network. */
+function moveGateway({ cluster }: Fixture): void {
+  const address = `${SECOND.prefix}254`;
+  const gateways = [{ address, interfaceName: `eth${SECOND.interface}` }];
+  cluster.network.arp.foreignIps.set(cluster.gateway, new Set([address]));
+  for (const node of cluster.nodes) node.tell({ kind: "gateways", gateways }, cluster.now);
+}
+
+const withoutOwnSwitch: Scenario = {
+  name: "while the nodes' own switch is down, the VIPs of a dead node get one new leader each",
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = fixture;
+    const fault = { network: FIRST_INTERFACE, noCarrierMs: FOREVER_MS };
+    for (const { id } of cluster.nodes) faults.breakPort(cluster, id, fault);
+    fixture.run(15_000);
+    faults.powerOffForGood(cluster, fixture.anyLeader());
+    fixture.run(6_000);
+    fixture.leaderByVip();
+  },
+};
+
+const directCable: Scenario = {
+  name: "on a direct cable, a node takes over in time although it loses its link and its address",
+  seeds: [1],
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, groups: 0, elector });
+    const { cluster } = fixture;
+    const address = `${SECOND.prefix}100`;
+    for (const node of cluster.nodes) node.setCarrier(true, cluster.now, SECOND.interface);
+    moveGateway(fixture);
+    cluster.api.upsert({ address, group: address, candidates: fixture.everyone() }, cluster.now);
+    fixture.run(5_000);
+    const leader = fixture.anyLeader();
+    faults.powerOffForGood(cluster, leader);
+    const fault = { network: FIRST_INTERFACE, noCarrierMs: FOREVER_MS, noAddressMs: FOREVER_MS };
+    faults.breakPort(cluster, 1 - leader, fault);
+    fixture.untilLed(1_400);
+  },
+};
+
+const addressLost: Scenario = {
+  name: "one of two nodes that loses its own IP address is replaced before its watches notice it",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    const fault = { network: FIRST_INTERFACE, noAddressMs: FOREVER_MS };
+    faults.breakPort(fixture.cluster, fixture.anyLeader(), fault);
+    fixture.expectServed(1_500);
+  },
+};
+
+const gatewayElsewhere = ["blocked", "link", "dhcp"].map((how): Scenario => ({
+  name: `no VIP moves if the nodes hear a gateway elsewhere while their switch reboots (${how})`,
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, "10.0.9.");
+    const { cluster } = fixture;
+    moveGateway(fixture);
+    const [before, { cuts }] = [fixture.leaderByVip(), cluster.counters];
+    for (const { id } of cluster.nodes) {
+      const blockedMs = 16_000 + (id === 2 ? 2_500 : 0);
+      faults.breakPort(cluster, id, {
+        network: FIRST_INTERFACE,
+        blockedMs,
+        noCarrierMs: how === "blocked" ? 0 : 10_000,
+        noAddressMs: how === "dhcp" ? blockedMs + 4_000 : 0,
+      });
+    }
+    fixture.run(30_000);
+    assert.deepEqual([fixture.leaderByVip(), cluster.counters.cuts], [before, cuts]);
+  },
+}));
+
+const preferredWithoutLink: Scenario = {
+  name: "a preferred node without a link to the clients gets no VIP when their switch reboots",
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { members: [0, 1] });
+    const { cluster } = fixture;
+    const begin = cluster.now;
+    fixture.prefer(2);
+    for (const id of [0, 1]) {
+      faults.breakPort(cluster, id, {
+        network: SECOND.interface,
+        noCarrierMs: 10_000 + 1_000 * id,
+      });
+    }
+    fixture.run(20_000);
+    fixture.expectNoMoves(begin);
+  },
+};
+
+/** The scenarios with a second gateway interface, a direct cable, or nodes without a link. */
+export const switchScenarios: readonly Scenario[] = [
+  withoutOwnSwitch,
+  directCable,
+  addressLost,
+  ...gatewayElsewhere,
+  preferredWithoutLink,
+];
