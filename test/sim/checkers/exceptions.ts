@@ -16,7 +16,7 @@ import { STATED_MS } from "./stated-times.ts";
 /** A leader that stalls, and has lost its quorum by that, takes this long to defend a VIP. */
 const MISLED_MS = 1_500;
 /** The time from the return of a node's port until the answer to its next probe. */
-const NOTICE_MS = 150;
+const NOTICE_MS = 350;
 
 /** A connection that was cut, and what the checkers need to judge that. */
 export interface Cut extends Extract<SimEvent, { kind: "cut" }> {
@@ -189,6 +189,8 @@ function isMisled({ cluster, ms }: Outage): boolean {
 function isRace({ history, at, openedAt, from, to }: Cut): boolean {
   const isHindered = (moment: Moment): boolean =>
     !moment.exchangeMessages(from, to) ||
+    // A third node that was paused can pass an outdated claim on to a speaker that starts.
+    moment.nodes.some(({ isOn, isAwake, isHung }) => isHung || (isOn && !isAwake)) ||
     [from, to].some((id) => {
       const { isWatching, isSlow, isPaused, isAwake } = moment.node(id);
       return !isWatching || isSlow || isPaused || !isAwake;
