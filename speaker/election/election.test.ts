@@ -328,3 +328,12 @@ test("time must not go back", () => {
   const election = FakeCluster.settled("a").election("a");
   expect(() => election.handle({ kind: "frame" }, 2_999)).toThrow("time never goes back");
 });
+
+test("a broadcast storm that never ends delays a failover only to 4.3 s", () => {
+  const cluster = FakeCluster.settled("abc").powerOff("a");
+  while (cluster.now < 9_000) {
+    for (const node of "bc") cluster.tell(node, { kind: "storm" });
+    cluster.runUntil(cluster.now + 100);
+  }
+  expect(cluster.moves()).toEqual(["7320 b leads LeaderDead"]);
+});

@@ -13,6 +13,7 @@ import { ConnectivityMonitor, type OutgoingFrame } from "../layer2/connectivity-
 import { withInterfaceRoles } from "../layer2/interface-roles.ts";
 import { encodeNeighborRequest, subnetsOf } from "../layer2/neighbor-frames.ts";
 import { type NetworkInterface, networkInterfaces } from "../layer2/network-interface.ts";
+import { type RateLimit, TokenBucket } from "../layer2/token-bucket.ts";
 import type { InterfaceMonitor } from "../linux/network/interfaces.ts";
 import type { Poller } from "../linux/poll.ts";
 import type { PacketSocket } from "../linux/sockets/packet-socket.ts";
@@ -59,6 +60,11 @@ export interface InterfaceSocketsOptions {
  * flood on one interface can't starve the others.
  */
 export const MAX_FRAMES_PER_SOCKET = 64;
+/**
+ * More ARP and NDP frames than this are a broadcast storm. With a lower limit, the announcements of
+ * one large failover would delay the next one. With a higher one, a slow loop would go unnoticed.
+ */
+const STORM_LIMIT: RateLimit = { perSecond: 1_500, burst: 200 };
 /** Bytes kept of a frame. An ARP packet has 42, a neighbor solicitation 86. */
 const FRAME_BYTES = 2048;
 /**
@@ -83,6 +89,7 @@ export class InterfaceSockets implements LoopPart {
   };
   readonly #byFd = new Map<number, FamilyInterface>();
   readonly #buffer = new Uint8Array(FRAME_BYTES);
+  readonly #usualFrames = new TokenBucket(STORM_LIMIT);
   readonly #failures: NetworkFailures;
   #interfaces: readonly NetworkInterface[] = [];
   #gateways: readonly GatewayRoute[] = [];
@@ -123,6 +130,7 @@ export class InterfaceSockets implements LoopPart {
     // The socket was closed earlier in this iteration of the loop.
     if (at === undefined || socket === undefined) return [];
     const inputs: ElectionInput[] = [];
+    let isStorm = false;
     for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
       let length: number | undefined;
       try {
@@ -138,8 +146,9 @@ export class InterfaceSockets implements LoopPart {
       if (this.#connectivity.frame(at.interfaceIndex, bytes, now)) {
         inputs.push({ kind: "frame" });
       }
+      if (!this.#usualFrames.trySpend(now)) isStorm = true;
     }
-    return inputs;
+    return isStorm ? [...inputs, { kind: "storm" }] : inputs;
   }
 
   timeout(now: Instant): ElectionInput[] {

@@ -347,6 +347,18 @@ test("the gateway is probed on its interface, and the elector learns of the repl
   expect(elector.inputs).toEqual([{ kind: "frame" }]);
 });
 
+test.each([
+  [1_000, false],
+  [2_000, true],
+])("at %i ARP frames per second, the elector learns of a storm: %s", (perSecond, isStorm) => {
+  for (let at = 0; at < 1_000; at += 10) {
+    now = at;
+    for (let count = 0; count < perSecond / 100; count++) sendRequest("192.0.2.99");
+    loop.runIteration();
+  }
+  expect(story.includes("storm")).toBe(isStorm);
+});
+
 describe("while datagrams wait", () => {
   beforeEach(() => {
     electionIo.flood = datagram();

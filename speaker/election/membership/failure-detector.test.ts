@@ -23,6 +23,8 @@ class Network {
   readonly detector: FailureDetector;
   /** Frames of other hosts arrive all the time. */
   isBusy = true;
+  /** A broadcast storm lasts until this time. */
+  stormUntil = 0;
   random: number;
   now = 0;
 
@@ -79,6 +81,7 @@ class Network {
       if (steps > 1_000) throw new Error("The detector's timeouts don't advance.");
       this.now = Math.max(this.now, this.detector.nextTimeout());
       if (this.isBusy) this.detector.received(this.now);
+      if (this.now < this.stormUntil) this.detector.storm(this.now);
       const before = this.sent.length;
       this.detector.timeout(this.now);
       for (const sent of this.sent.slice(before)) this.#answer(sent);
@@ -303,6 +306,24 @@ describe("a node that is isolated", () => {
   });
 });
 
+describe("in a broadcast storm", () => {
+  test.each([
+    [3_000, 3_220],
+    [Infinity, 4_020],
+  ])("that lasts for %d ms, a node without power is down at %i ms", (stormUntil, at) => {
+    const network = new Network({ a: "alive" }).powerOff("a");
+    network.stormUntil = stormUntil;
+    expect(network.runUntil(9_000).deaths).toEqual([{ at, node: "a", isDown: true }]);
+  });
+
+  test("a member that is silent only while it lasts stays alive", () => {
+    const network = new Network({ a: "alive" }).powerOff("a");
+    network.stormUntil = 3_000;
+    network.runUntil(3_100).silentSpeakers.clear();
+    expect(network.runUntil(9_000).deaths).toEqual([]);
+  });
+});
+
 describe("after a delay of this process", () => {
   test.each([
     [149, 600],
@@ -374,8 +395,9 @@ describe("a rumor of a death in a large cluster", () => {
     return { network, node: others[0]?.node ?? "" };
   }
 
-  test("takes one retry for a node that is down", () => {
+  test.each([0, Infinity])("takes one retry for a node that is down, in a storm of %d ms", (ms) => {
     const { network, node } = verifying(true);
+    network.stormUntil = ms;
     network.powerOff(node).runUntil(1_000);
     expect(network.deaths).toEqual([{ at: 30, node, isDown: true }]);
   });

@@ -22,7 +22,7 @@
  * local health (Dadgar, Phillips, and Currey, 2018). A stall of this process counts as a few
  * retries at most, so a stall alone never makes a node look down. A node that receives nothing at
  * all may be the one that has failed, so it waits for `suspicionTimeoutMs` before it declares a
- * member dead.
+ * member dead. So does a node in a broadcast storm.
  */
 
 import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
@@ -101,6 +101,8 @@ export class FailureDetector {
   #reconnectedAt: Instant | undefined;
   /** When this node last missed a member after that. */
   #missedAt: Instant | undefined;
+  /** When this node last saw a broadcast storm. */
+  #stormAt: Instant | undefined;
   /** Since when this node has a usable interface and its own IP. Undefined without them. */
   #linkSince: Instant | undefined = LONG_AGO;
 
@@ -158,6 +160,17 @@ export class FailureDetector {
     return now >= deadline;
   }
 
+  /**
+   * Whether a broadcast storm may explain a member's silence that began at `since`. A loop in the
+   * LAN causes one, and makes the switches lose the frames of live nodes. Any host can send a storm
+   * too, so the wait is limited, and a node that verifies a rumor doesn't wait a second time.
+   */
+  #isExcusedByStorm({ node }: Member, since: Instant, now: Instant): boolean {
+    const { probeIntervalMs, suspicionTimeoutMs } = this.#options.profile;
+    const isStorm = isWithin(probeIntervalMs, this.#stormAt, now);
+    return isStorm && this.#observed.has(node) && isWithin(suspicionTimeoutMs, since, now);
+  }
+
   /** Records whether this node has any usable interface, and its own IP address. */
   setLink(hasLink: boolean, now: Instant): void {
     this.#linkSince = hasLink ? (this.#linkSince ?? now) : undefined;
@@ -175,6 +188,11 @@ export class FailureDetector {
     this.#receivedAt = now;
     this.#reconnectedAt = now;
     this.#missedAt = now;
+  }
+
+  /** Records that frames arrive at the rate of a broadcast storm. */
+  storm(now: Instant): void {
+    this.#stormAt = now;
   }
 
   /** Records that this process didn't run for `lagMs`. That time doesn't count as an isolation. */
@@ -328,7 +346,8 @@ export class FailureDetector {
 
   #retry(member: Member, probe: Probe, now: Instant): void {
     const { membership, profile } = this.#options;
-    const mayDeclareDead = this.#mayDeclareDead(probe.sentAt, now);
+    const isExcused = this.#isExcusedByStorm(member, probe.sentAt, now);
+    const mayDeclareDead = !isExcused && this.#mayDeclareDead(probe.sentAt, now);
     if (mayDeclareDead && this.#isExhausted(member, probe, now)) {
       const isDown = probe.missedKernelProbes >= this.#maxMissedKernelProbes;
       this.#probes.delete(member.node);
