@@ -13,6 +13,8 @@ import type { Situation } from "./situation.ts";
 const PAUSE_MS = 2_000;
 const APP = "on-nodes";
 const selector = { app: APP };
+/** Spec fields for a Service with the traffic policy Local. `runPods` starts its pods. */
+export const LOCAL_PODS = { selector, externalTrafficPolicy: "Local" };
 
 /** The situations in which a node with one of the Service's two pods pauses or loses power. */
 export const POD_SITUATIONS: readonly Situation[] = [
@@ -82,7 +84,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
     title: "The only node that may announce a `Local` Service pauses for 2 s",
     services: {
       ipv4Only: true,
-      spec: { selector, externalTrafficPolicy: "Local" },
+      spec: LOCAL_PODS,
       advertisement: { nodeSelectors: [{ matchLabels: { [HOSTNAME_LABEL]: "node1" } }] },
     },
     network: runPods,
@@ -95,7 +97,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
  * Runs one pod on node1, and one on node2. Each belongs to a Deployment, because Herald doesn't
  * mark pods without an owner.
  */
-async function runPods({ lab }: SituationFixture): Promise<void> {
+export async function runPods({ lab }: SituationFixture): Promise<void> {
   const containers = [{ name: "web", image: "lab/backend", ports: [{ containerPort: 8080 }] }];
   for (const nodeName of ["node1", "node2"]) {
     const name = `${APP}-${nodeName}`;

@@ -13,11 +13,9 @@ import { NODES, SITUATIONS } from "./situations.ts";
 
 /** Time for Herald to serve the client again: twice its longest wait, the restart timeout. */
 const BUDGET_MS = 40_000;
-/**
- * The layer 2 situations that `make test-e2e` leaves out, because the tests in test/lab/leadership/
- * and those of harmless events cause the same faults.
- */
+/** The layer 2 situations that `make test-e2e` leaves out, because others have their faults. */
 const TESTED_ELSEWHERE = [
+  // In test/lab/leadership/, or among the harmless events.
   "power-loss",
   "pod-power-loss",
   "upgrade-then-power-loss",
@@ -27,6 +25,13 @@ const TESTED_ELSEWHERE = [
   "crash",
   "clean-stop",
   "upgrade",
+  "partition",
+  // In test/lab/guest/, with real IPVS.
+  "ipvs",
+  // In the situations pauses-in-turn, spoofing-filter, and hundred-vips.
+  "pause",
+  "stuck-upgrade",
+  "stalling-survivors",
 ];
 /**
  * The BGP situations of `make test-e2e`: two faults of a node, a reset by the router, and a reset

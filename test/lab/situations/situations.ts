@@ -1,6 +1,7 @@
 import { NETWORK_SITUATIONS } from "./network-situations.ts";
 import { NODE_SITUATIONS } from "./node-situations.ts";
 import { POD_SITUATIONS } from "./pod-situations.ts";
+import { SHARED_LOSS_SITUATIONS } from "./shared-loss-situations.ts";
 import type { Situation } from "./situation.ts";
 import { SPEAKER_SITUATIONS } from "./speaker-situations.ts";
 
@@ -13,6 +14,7 @@ export const SITUATIONS: readonly Situation[] = [
   ...POD_SITUATIONS,
   ...SPEAKER_SITUATIONS,
   ...NETWORK_SITUATIONS,
+  ...SHARED_LOSS_SITUATIONS,
 ];
 
 /** The number of nodes that the testbed needs for these situations. */
