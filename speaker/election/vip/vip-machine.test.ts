@@ -278,6 +278,12 @@ describe("a leader", () => {
     expect(evaluate(leader, view)).toEqual({ state: { kind: "backup", lost: "Stopping" } });
   });
 
+  test("isn't elected while it recovers, with or without probes", () => {
+    const view = { isRecovering: true, needsProbe: false };
+    expect(evaluate(BACKUP, view).state.kind).toBe("probing");
+    expect(evaluate({ ...probing, sent: 3 }, view, 2_000).state.kind).toBe("probing");
+  });
+
   test("13. stays if it only lacks an interface, and no node is eligible", () => {
     expect(evaluate(leader, { isEligible: false })).toEqual({ state: leader });
   });

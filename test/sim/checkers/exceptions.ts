@@ -87,6 +87,11 @@ export const EXCEPTIONS: readonly Exception[] = [
     metalLb: "Both nodes announce all VIPs when the switch returns",
   },
   {
+    event: "The LAN has a loop for more than 4 s",
+    bound: "VIPs can move, and end on one node. In the lab, loops of 3 and 8 s cut nothing",
+    metalLb: "Cut nothing in the same loops",
+  },
+  {
     event: "Another host has the address, or announces it",
     bound: "As long as it has the address, and a minute after an announcement",
     metalLb: "Competes with that host",
