@@ -22,7 +22,6 @@ import {
   compareSuitability,
   type Priority,
 } from "../../../lib/placement/order.ts";
-import { beats } from "../claims/tie-break.ts";
 import { isRunning } from "../membership/membership.ts";
 import type { MemberInfo } from "../messages/message.ts";
 import { hasAddress, interfacesAs, isInSubnet } from "./interfaces.ts";
@@ -47,11 +46,14 @@ export class VipCandidates {
   readonly #node: string;
   /** The node on which MetalLB still serves the VIP. While there is one, no other is eligible. */
   readonly #metalLbNode: string | undefined;
+  readonly #formerLeader: string | undefined;
 
-  constructor(vip: Vip, context: VipContext) {
+  /** @param formerLeader the node that led the VIP last, if it has no leader now */
+  constructor(vip: Vip, context: VipContext, formerLeader: string | undefined) {
     this.#vip = vip;
     this.#context = context;
     this.#node = context.membership.node;
+    this.#formerLeader = formerLeader;
     this.#metalLbNode = servingMetalLbNode(vip, context);
   }
 
@@ -193,18 +195,6 @@ export class VipCandidates {
     const isFormer =
       node === this.#formerLeader && this.isEligible(node) && info?.isSynced === true;
     return this.#priorityOf(node, isFormer ? "leader" : "backup", info);
-  }
-
-  /** The node that says that it led the VIP last. After a split brain, the highest term counts. */
-  get #formerLeader(): string | undefined {
-    const { own, peers } = this.#context;
-    const claims = [...this.#vip.rows.keys()].flatMap((address) => {
-      return [...(peers.on(address) ?? []), [this.#node, own.get(address)] as const];
-    });
-    const former = claims.flatMap(([node, claim]) => {
-      return claim?.state === "former" ? { ...claim, node, hasQuorum: false } : [];
-    });
-    return former.sort((a, b) => (beats(a, b) ? -1 : 1))[0]?.node;
   }
 
   /** The node's priority for the VIP. Undefined if the node can't have the role. */
