@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
     name: "terms",
     defect: "terms start at 1 if no node remembers higher ones",
     invariant: "terms only grow",
-    scenario: "3x1 crash@all:1.5",
+    scenario: "3x1 crash@one-by-one:6",
     elector: (options, random) => election(options, random, () => 1),
   },
   {

@@ -128,7 +128,8 @@ export class FailureDetector {
    */
   isRecovering(now: Instant): boolean {
     const isWaiting = this.#mayWait(now) && isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
-    return isWaiting && this.isReceiving(now);
+    const firstFrameMs = ISOLATION_INTERVALS * this.#options.profile.probeIntervalMs;
+    return isWaiting && (this.isReceiving(now) || isWithin(firstFrameMs, this.#reconnectedAt, now));
   }
 
   /** A member whose port returns in time is heard up to one probe interval later. */
@@ -185,7 +186,6 @@ export class FailureDetector {
 
   /** Records that this node has got its network back, so that its recovery begins. */
   reconnected(now: Instant): void {
-    this.#receivedAt = now;
     this.#reconnectedAt = now;
     this.#missedAt = now;
   }

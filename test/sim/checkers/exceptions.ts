@@ -147,7 +147,7 @@ function returnsWithoutLeader({ history, since, address, from, to }: Cut): boole
     !moment.canTalk(from, to) ||
     moment.linkTo(from, address)?.carrier !== true;
   const missesIt = (moment: Moment): boolean =>
-    [from, to].some((id) => !moment.node(id).isWatching || !moment.node(id).isOn);
+    [from, to].some((id) => !moment.node(id).isWatching || !moment.node(id).isAwake);
   return history
     .spans(since, (moment) => moment.row(address) === undefined)
     .some((span) => history.lasted(0, span.to, isAway) || history.lasted(0, span.from, missesIt));
@@ -197,8 +197,8 @@ function isRace({ history, at, openedAt, from, to }: Cut): boolean {
     // A third node that was paused can pass an outdated claim on to a speaker that starts.
     moment.nodes.some(({ isOn, isAwake, isHung }) => isHung || (isOn && !isAwake)) ||
     [from, to].some((id) => {
-      const { isWatching, isSlow, isPaused, isAwake } = moment.node(id);
-      return !isWatching || isSlow || isPaused || !isAwake;
+      const { isWatching, isSlow, isPaused } = moment.node(id);
+      return !isWatching || isSlow || isPaused;
     });
   const since = openedAt - STATED_MS.skew;
   return at - openedAt < STATED_MS.service && history.lasted(0, since, isHindered);
