@@ -57,7 +57,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: followsAmnesia,
   },
   {
-    event: "A VIP is withdrawn while its leader is away, or lacks a link or the API server",
+    event: "A VIP is withdrawn while its leader is away or lacks its link, or a watch is late",
     bound: "The VIP moves once",
     metalLb: "Moves it, and later moves it back",
     allowsCut: returnsWithoutLeader,
@@ -147,9 +147,12 @@ function returnsWithoutLeader({ history, since, address, from, to }: Cut): boole
     !moment.canTalk(from, to) ||
     moment.linkTo(from, address)?.carrier !== true;
   const missesIt = (moment: Moment): boolean =>
-    [from, to].some((id) => !moment.node(id).isWatching || !moment.node(id).isAwake);
+    [from, to].some((id) => {
+      const { isWatching, isSlow, isAwake } = moment.node(id);
+      return !isWatching || isSlow || !isAwake;
+    });
   return history
-    .spans(since, (moment) => moment.row(address) === undefined)
+    .spans(since, (moment) => (moment.row(address)?.candidates.length ?? 0) === 0)
     .some((span) => history.lasted(0, span.to, isAway) || history.lasted(0, span.from, missesIt));
 }
 
