@@ -146,16 +146,16 @@ const idleMetalLbWithProxy: Scenario = {
 };
 
 const preemptedWithHigherTerm: Scenario = {
-  name: "after a partition of two nodes, one leader remains though the other has no API server",
+  name: "after a partition, one leader remains though the other has no API server",
   run(seed, elector) {
-    const fixture = new Fixture({ seed, nodes: 2, groups: 1, elector });
+    const fixture = new Fixture({ seed, nodes: 5, groups: 1, elector });
     const { cluster } = fixture;
     const leader = fixture.anyLeader();
-    const other = 1 - leader;
-    faults.loseApi(cluster, [other], FOREVER_MS, "away");
-    const heal = faults.partition(cluster, [leader], [other]);
+    const [companion = 0, ...others] = allBut(fixture, leader);
+    faults.loseApi(cluster, others, FOREVER_MS, "away");
+    const heal = faults.partition(cluster, [leader, companion], others);
     fixture.run(4_000);
-    fixture.setCandidates(fixture.everyoneBut(other));
+    fixture.setCandidates(fixture.everyoneBut(companion, ...others));
     fixture.run(1_000);
     heal();
     fixture.expectServed();

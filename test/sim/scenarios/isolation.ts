@@ -9,7 +9,7 @@ import { READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
 import { type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
 import { requestOf } from "../frames.ts";
-import { SECOND } from "../interfaces.ts";
+import { FIRST_INTERFACE, SECOND } from "../interfaces.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
 import { withTwoInterfaces } from "./subnets.ts";
 
@@ -201,6 +201,23 @@ const idleInterface: Scenario = {
     }
     fixture.run(3_000);
     assert.deepEqual(fixture.leaderByVip(), before);
+  },
+};
+
+const returnsWithIdleInterface: Scenario = {
+  name: "a leader with a second interface draws no client back when its cable is plugged in again",
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, "10.0.9.");
+    const { cluster } = fixture;
+    faults.breakPort(cluster, fixture.anyLeader(), {
+      network: FIRST_INTERFACE,
+      noCarrierMs: 3_000,
+    });
+    fixture.run(2_900);
+    const { cuts } = cluster.counters;
+    fixture.run(5_000);
+    assert.equal(cluster.counters.cuts, cuts);
   },
 };
 
@@ -502,6 +519,7 @@ export const isolationScenarios: readonly Scenario[] = [
   strayFrame,
   hiccupDuringFailover,
   idleInterface,
+  returnsWithIdleInterface,
   ...bothPorts,
   movedCable,
   unrelatedAddress,

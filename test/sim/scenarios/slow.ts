@@ -100,8 +100,8 @@ const lastNodeStalls: Scenario = {
     const fixture = new Fixture({ seed, nodes: 2, elector });
     faults.powerOffForGood(fixture.cluster, 0);
     fixture.run(900);
-    faults.pauseProcess(fixture.cluster, 1, 600);
-    fixture.expectServed(1_100);
+    faults.pauseProcess(fixture.cluster, 1, 1_200);
+    fixture.expectServed(1_700);
   },
 };
 

@@ -116,6 +116,18 @@ const partitionedWithGateway: Scenario = {
   },
 };
 
+const minorityOfTwo: Scenario = {
+  name: "two of five nodes that were partitioned from the others keep no VIP of theirs",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 5, groups: 20, elector });
+    const heal = faults.partition(fixture.cluster, [0, 1], [2, 3, 4]);
+    fixture.run(8_000);
+    heal();
+    fixture.run(4_000);
+    assert.deepEqual([...fixture.led(0), ...fixture.led(1)], []);
+  },
+};
+
 const daysApart: Scenario = {
   name: "each VIP has one leader while a node's clock is days off, and after it's corrected",
   run(seed, elector) {
@@ -159,6 +171,7 @@ export const termScenarios: readonly Scenario[] = [
   partition,
   flap,
   partitionedWithGateway,
+  minorityOfTwo,
   daysApart,
   twoMembers,
 ];
