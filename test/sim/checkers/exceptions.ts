@@ -63,14 +63,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: returnsWithoutLeader,
   },
   {
-    event: "A node has received nothing for 4 s, and its announcement reaches the clients",
+    event: "An isolated node takes a VIP, and its announcement reaches the clients",
     bound: "One gratuitous ARP, until the leader's next one, which usually follows at once",
     metalLb: "Announces all VIPs for 5 s",
     allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
     allowsOutage: isMisled,
   },
   {
-    event: "Two nodes take a VIP at once, because one lacks the API server, messages, or CPU time",
+    event: "Two nodes take a VIP, because a node lacks the API server, messages, or CPU time",
     bound: "The connections of the first 6 s",
     metalLb: "Both nodes answer while they disagree",
     allowsCut: isRace,
