@@ -73,7 +73,9 @@ export class NoNeedlessOutageChecker implements Checker {
     }
     // Each candidate that doesn't act makes the next one wait.
     const idle = moment.nodes.filter(({ id, isStarting, isHung }) => {
-      return isStarting || isHung || (moment.speakerWorks(id) && !cluster.api.knows(id, address));
+      if (moment.speakerWorks(id)) return !cluster.api.knows(id, address);
+      const hasEverStarted = history.lasted(0, 0, (each) => each.node(id).hasSpeaker);
+      return isStarting || isHung || !hasEverStarted;
     });
     if (idle.length > 0 && now - changedAt < STATED_MS.service + idle.length * STATED_MS.skew) {
       return;

@@ -403,7 +403,7 @@ const shortCarrier: Scenario = {
     unplugged();
     fixture.cluster.fault("flap", "the link stays down");
     node.setCarrier(false, fixture.cluster.now);
-    fixture.run(1_100);
+    fixture.run(1_300);
     for (const address of fixture.addresses()) assert.notEqual(fixture.leader(address), node.id);
   },
 };

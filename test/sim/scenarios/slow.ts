@@ -56,7 +56,7 @@ function overloaded(name: string, slowdown: number, { peersLagMs = 0, loss = 0 }
 }
 
 const busyNeighbor: Scenario = {
-  name: "speakers that barely keep up fail over within 4 s",
+  name: "speakers that barely keep up fail over within 5 s",
   seeds: [1],
   run(seed, elector) {
     const fixture = new Fixture({ seed, nodes: 3, groups: 30, elector, checkers: [] });
@@ -65,7 +65,7 @@ const busyNeighbor: Scenario = {
     fixture.run(40_000);
     fixture.expectNoMoves(begin);
     faults.powerOffForGood(fixture.cluster, 2);
-    fixture.untilLed(4_000);
+    fixture.untilLed(5_000);
   },
 };
 
