@@ -9,7 +9,7 @@ import { dropOldest } from "../../../lib/drop-oldest.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { earliest, type Instant } from "../../state-machine/machine.ts";
 import { MAX_INTERFACES } from "../messages/message.ts";
-import { RECOVERY_MS, SUBNET_DELAY_MS } from "../timing.ts";
+import { RECOVERY_MS, SUBNET_DELAY_MS, WITHDRAWAL_MS } from "../timing.ts";
 import { haveSameSubnets, type MarkedInterface } from "./interfaces.ts";
 import { PreemptDelay } from "./preempt-delay.ts";
 
@@ -22,6 +22,8 @@ export class InterfaceChanges {
   readonly #losses: PreemptDelay<string>;
   readonly #gains = new PreemptDelay<string>(RECOVERY_MS);
   readonly #subnetChanges = new PreemptDelay<string>(SUBNET_DELAY_MS);
+  /** For how long the network of a lost link is expected to return. */
+  readonly #absences = new PreemptDelay<string>(WITHDRAWAL_MS);
   /** What the kernel has reported last. */
   #actual: readonly NetworkInterface[] = [];
   /** The interfaces that have lost their links, as they were just before that. */
@@ -35,9 +37,9 @@ export class InterfaceChanges {
     this.#losses = new PreemptDelay(outageMs);
   }
 
-  /** The interfaces that have lost their links, however long ago. */
+  /** The interfaces that have lost their links within `WITHDRAWAL_MS`. */
   get lost(): NetworkInterface[] {
-    return [...this.#lost.values()];
+    return [...this.#lost.values()].filter(({ name }) => this.#absences.isPending(name));
   }
 
   /** Records the kernel's interfaces. Returns true if one of them has recovered from a flap. */
@@ -50,6 +52,7 @@ export class InterfaceChanges {
       if (after.has(name)) continue;
       this.#lost.set(name, link);
       this.#losses.start(name, now);
+      this.#absences.start(name, now);
     }
     for (const [name, link] of after) {
       const last = before.get(name) ?? this.#originals.get(name) ?? this.#lost.get(name);
@@ -57,6 +60,7 @@ export class InterfaceChanges {
       if (last !== undefined && !haveSameSubnets(last, link)) this.#changeSubnets(last, link, now);
       this.#lost.delete(name);
       this.#losses.cancel(name);
+      this.#absences.cancel(name);
     }
     dropOldest(this.#lost, MAX_INTERFACES);
     return hasFlapped;
@@ -105,7 +109,7 @@ export class InterfaceChanges {
   }
 
   get #delays(): PreemptDelay<string>[] {
-    return [this.#losses, this.#gains, this.#subnetChanges];
+    return [this.#losses, this.#gains, this.#subnetChanges, this.#absences];
   }
 
   #changeSubnets(before: NetworkInterface, after: NetworkInterface, now: Instant): void {

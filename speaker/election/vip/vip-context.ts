@@ -28,7 +28,7 @@ export interface VipContext {
   isRecovering(): boolean;
   /** The interface that has lost this node's own IP address or its link, as it was before. */
   detachedFrom(): NetworkInterface | undefined;
-  /** The interfaces of this node that have lost their links, as they were before. */
+  /** The interfaces of this node that have lost their links recently, as they were before. */
   lostLinks(): readonly NetworkInterface[];
   /** The time of day, in Unix milliseconds. */
   wallMs(): number;

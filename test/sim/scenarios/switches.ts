@@ -1,6 +1,7 @@
 /** Scenarios in which a switch fails, in networks that the search doesn't have. */
 
 import { strict as assert } from "node:assert";
+import { STATED_MS } from "../checkers/stated-times.ts";
 import * as faults from "../faults.ts";
 import { FIRST_INTERFACE, SECOND } from "../interfaces.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
@@ -101,6 +102,19 @@ const preferredWithoutLink: Scenario = {
   },
 };
 
+const networkRemoved: Scenario = {
+  name: "preferences count again five minutes after all nodes have lost the VIPs' network",
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, SECOND.prefix, { members: [0, 1] });
+    const fault = { network: SECOND.interface, noCarrierMs: FOREVER_MS };
+    for (const id of [0, 1]) faults.breakPort(fixture.cluster, id, fault);
+    fixture.prefer(2);
+    fixture.run(STATED_MS.withdrawal + STATED_MS.handover);
+    assert.deepEqual(fixture.led(2).toSorted(), fixture.addresses().toSorted());
+  },
+};
+
 /** The scenarios with a second gateway interface, a direct cable, or nodes without a link. */
 export const switchScenarios: readonly Scenario[] = [
   withoutOwnSwitch,
@@ -108,4 +122,5 @@ export const switchScenarios: readonly Scenario[] = [
   addressLost,
   ...gatewayElsewhere,
   preferredWithoutLink,
+  networkRemoved,
 ];
