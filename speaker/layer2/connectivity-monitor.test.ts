@@ -85,6 +85,21 @@ describe("the gateway", () => {
     expect(probed(MIN_GATEWAY_INTERVAL_MS)).toHaveLength(1);
   });
 
+  test("is the only host that counts once it has answered, except in a storm", () => {
+    const other = encodeArpPacket({
+      ...decodeArpPacket(answer(parseMacAddress("02:00:00:00:00:99"))),
+      senderProtocolAddress: parseIpAddress("10.9.0.99"),
+    });
+    probed(0);
+    expect(monitor.frame(ETH0, other, 0)).toBe(true);
+    expect(monitor.frame(ETH0, answer(GATEWAY_MAC), 100)).toBe(true);
+    // The route disappears and returns, as when the link flaps.
+    monitor.setGateway(undefined);
+    monitor.setGateway({ interfaceIndex: ETH0, address: GATEWAY });
+    expect(monitor.frame(ETH0, other, 200)).toBe(false);
+    expect(monitor.frame(ETH0, other, 300, true)).toBe(true);
+  });
+
   test("is no longer probed when it's gone", () => {
     monitor.setGateway(undefined);
     expect([probed(0), monitor.nextTimeout()]).toEqual([[], undefined]);

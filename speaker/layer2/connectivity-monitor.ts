@@ -4,7 +4,7 @@
  * network may have no other frames.
  */
 
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { type Instant, LONG_AGO } from "../state-machine/machine.ts";
 import { type MacAddress, macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
 import { decodeNeighborReply, encodeNeighborRequest, subnetsOf } from "./neighbor-frames.ts";
@@ -60,6 +60,8 @@ export class ConnectivityMonitor {
   #reportedAt: Instant = LONG_AGO;
   #gateway: Gateway | undefined;
   #gatewayMac: MacAddress | undefined;
+  /** The address of the gateway that has answered last. The loss of a link doesn't reset it. */
+  #provenGateway: string | undefined;
   /** The number of probes since the gateway's last answer. */
   #unanswered = 0;
   #probedAt: Instant = LONG_AGO;
@@ -95,12 +97,17 @@ export class ConnectivityMonitor {
    * Reads a received frame, which can be malformed. Returns true if the caller should report it to
    * the failure detector: the frame shows that the network works, and no frame was reported in the
    * last `REPORT_INTERVAL_MS`.
+   *
+   * @param isStorm frames arrive so fast that the gateway's answers may get lost
    */
-  frame(interfaceIndex: number, bytes: Uint8Array, now: Instant): boolean {
-    if (this.#unanswered > 0 && interfaceIndex === this.#gateway?.interfaceIndex) {
-      this.#readAnswer(parseIpAddress(this.#gateway.address), bytes);
-    }
+  frame(interfaceIndex: number, bytes: Uint8Array, now: Instant, isStorm = false): boolean {
+    const gateway = this.#gateway?.interfaceIndex === interfaceIndex ? this.#gateway : undefined;
+    const isAnswer = gateway !== undefined && this.#readAnswer(gateway.address, bytes);
     if (now - this.#reportedAt < REPORT_INTERVAL_MS) return false;
+    // A node hears the virtual machines beside it even while the switch is gone. So in the network
+    // of a gateway that is known to answer, only its answers count.
+    const needsAnswer = gateway !== undefined && gateway.address === this.#provenGateway;
+    if (needsAnswer && !isAnswer && !isStorm) return false;
     // Only frames on the node's interface and on the gateway's interface count, because others may
     // lead only to this node's pods. The gateway's interface is included because the network
     // between the nodes can be a direct cable without other traffic.
@@ -140,10 +147,14 @@ export class ConnectivityMonitor {
     return this.#probedAt + GATEWAY_INTERVAL_MS[this.#unanswered > 0 ? "unanswered" : "answered"];
   }
 
-  #readAnswer(gateway: IpAddress, bytes: Uint8Array): void {
-    const answer = decodeNeighborReply(bytes, gateway.family === "IPv6");
-    if (answer === undefined || formatIpAddress(answer.target) !== this.#gateway?.address) return;
+  /** Returns true if the frame is the gateway's answer to an open probe. */
+  #readAnswer(gateway: string, bytes: Uint8Array): boolean {
+    if (this.#unanswered === 0) return false;
+    const answer = decodeNeighborReply(bytes, parseIpAddress(gateway).family === "IPv6");
+    if (answer === undefined || formatIpAddress(answer.target) !== gateway) return false;
     this.#gatewayMac = answer.mac;
+    this.#provenGateway = gateway;
     this.#unanswered = 0;
+    return true;
   }
 }

@@ -143,10 +143,10 @@ export class InterfaceSockets implements LoopPart {
       if (length === undefined) break;
       const bytes = this.#buffer.subarray(0, length);
       inputs.push(...this.layer2.frame(at.interfaceIndex, bytes));
-      if (this.#connectivity.frame(at.interfaceIndex, bytes, now)) {
+      if (!this.#usualFrames.trySpend(now)) isStorm = true;
+      if (this.#connectivity.frame(at.interfaceIndex, bytes, now, isStorm)) {
         inputs.push({ kind: "frame" });
       }
-      if (!this.#usualFrames.trySpend(now)) isStorm = true;
     }
     return isStorm ? [...inputs, { kind: "storm" }] : inputs;
   }

@@ -82,7 +82,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: hasMissedSharedLoss,
   },
   {
-    event: "Two nodes lose their switch, but each still hears its own VMs or a gateway elsewhere",
+    event: "The switch of a cluster of two nodes reboots, and the gateway is in another network",
     bound: "The VIPs move once",
     metalLb: "Both nodes announce all VIPs when the switch returns",
   },

@@ -6,6 +6,7 @@
 import { strict as assert } from "node:assert";
 import { mock } from "node:test";
 import { READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
+import type { ElectorFactory } from "../cluster.ts";
 import { type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
 import { requestOf } from "../frames.ts";
@@ -50,8 +51,8 @@ function receiveFrame({ cluster }: Fixture): void {
 }
 
 /** A cluster whose VIPs aren't on their first nodes, so that a new election would move them. */
-function afterFailover(...[seed, elector]: Parameters<Scenario["run"]>): Fixture {
-  const fixture = new Fixture({ seed, nodes: 3, elector });
+function afterFailover(seed: number, elector: ElectorFactory | undefined, nodes = 3): Fixture {
+  const fixture = new Fixture({ seed, nodes, elector });
   faults.restart(fixture.cluster, 0, 3_000, "powerOff");
   fixture.run(40_000);
   return fixture;
@@ -137,12 +138,12 @@ const switchReboots = SWITCHES.map(({ how, carrier, blockedMs }): Scenario => ({
   },
 }));
 
-const hearsNeighbors: Scenario = {
-  name: "no VIP moves at the reboot of a switch if each node still hears its neighbors",
+const hearsNeighbors = [2, 3].map((nodes): Scenario => ({
+  name: `no VIP moves at the reboot of a switch if each of ${nodes} nodes still hears its neighbors`,
   run(seed, elector) {
-    const fixture = afterFailover(seed, elector);
+    const fixture = afterFailover(seed, elector, nodes);
     const { cluster } = fixture;
-    const before = fixture.leaderByVip();
+    const [before, { cuts }] = [fixture.leaderByVip(), cluster.counters];
     cluster.fault("partition", "each node is alone with its neighbors");
     faults.blackout(cluster, 10_000);
     for (let ms = 0; ms < 13_000; ms += 250) {
@@ -150,9 +151,9 @@ const hearsNeighbors: Scenario = {
       receiveFrame(fixture);
       fixture.run(250);
     }
-    assert.deepEqual(fixture.leaderByVip(), before);
+    assert.deepEqual([fixture.leaderByVip(), cluster.counters.cuts], [before, cuts]);
   },
-};
+}));
 
 const strayFrame: Scenario = {
   name: "no VIP moves at the reboot of a switch that sends a frame before its ports forward",
@@ -515,7 +516,7 @@ export const isolationScenarios: readonly Scenario[] = [
   staysQuiet,
   onlyArpReturns,
   ...switchReboots,
-  hearsNeighbors,
+  ...hearsNeighbors,
   strayFrame,
   hiccupDuringFailover,
   idleInterface,
