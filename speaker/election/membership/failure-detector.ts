@@ -25,7 +25,13 @@
  * member dead. So does a node in a broadcast storm.
  */
 
-import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
+import {
+  type Instant,
+  isDue,
+  isWithin,
+  LONG_AGO,
+  type Random,
+} from "../../state-machine/machine.ts";
 import type { Rumor } from "../messages/message.ts";
 import { LEARN_CLAIMS_MS, type Profile, RECOVERY_MS, RESTART_TIMEOUT_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
@@ -99,7 +105,9 @@ export class FailureDetector {
   #receivedAt: Instant | undefined;
   /** When this node last got its network back. */
   #reconnectedAt: Instant | undefined;
-  /** When this node last missed a member after that. */
+  /** When the recovery that began then ends at the latest. Undefined after that time. */
+  #recoveryEndsAt: Instant | undefined;
+  /** When this node last missed a member during the recovery. */
   #missedAt: Instant | undefined;
   /** When this node last saw a broadcast storm. */
   #stormAt: Instant | undefined;
@@ -127,14 +135,9 @@ export class FailureDetector {
    * and waits for those whose ports return later than its own.
    */
   isRecovering(now: Instant): boolean {
-    const isWaiting = this.#mayWait(now) && isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
+    const isWaiting = isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
     const firstFrameMs = ISOLATION_INTERVALS * this.#options.profile.probeIntervalMs;
     return isWaiting && (this.isReceiving(now) || isWithin(firstFrameMs, this.#reconnectedAt, now));
-  }
-
-  /** A member whose port returns in time is heard up to one probe interval later. */
-  #mayWait(now: Instant): boolean {
-    return isWithin(RECOVERY_MS + this.#options.profile.probeIntervalMs, this.#reconnectedAt, now);
   }
 
   /** Whether a member's kernel has left a retry unanswered. A busy speaker can't cause that. */
@@ -187,6 +190,8 @@ export class FailureDetector {
   /** Records that this node has got its network back, so that its recovery begins. */
   reconnected(now: Instant): void {
     this.#reconnectedAt = now;
+    // A member whose port returns in time is heard up to one probe interval later.
+    this.#recoveryEndsAt = now + RECOVERY_MS + this.#options.profile.probeIntervalMs;
     this.#missedAt = now;
   }
 
@@ -280,7 +285,7 @@ export class FailureDetector {
   }
 
   nextTimeout(): Instant {
-    let next = this.#nextInterval;
+    let next = Math.min(this.#nextInterval, this.#recoveryEndsAt ?? Infinity);
     for (const { nextAt } of this.#probes.values()) next = Math.min(next, nextAt);
     return next;
   }
@@ -288,7 +293,11 @@ export class FailureDetector {
   /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
     const members = this.#options.membership.all();
-    if (this.#mayWait(now) && members.some(({ state }) => state !== "alive")) {
+    if (isDue(this.#recoveryEndsAt, now)) {
+      this.#recoveryEndsAt = undefined;
+      this.#missedAt = undefined;
+    }
+    if (this.#recoveryEndsAt !== undefined && members.some(({ state }) => state !== "alive")) {
       this.#missedAt = now;
     }
     for (const [node, probe] of this.#probes) {
