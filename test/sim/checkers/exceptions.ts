@@ -113,7 +113,8 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsOutage: (outage) => isUnnoticed(outage) || hasMissedAnnouncements(outage),
   },
   {
-    event: "The leader answers ARP but drops IP, and no other node has a quorum or the API server",
+    event:
+      "The leader drops IP but not ARP. The others lack a quorum, and the API server or a gateway",
     bound: "As long as that lasts",
     metalLb: "Both nodes answer",
     allowsOutage: isUndecidable,
@@ -271,7 +272,8 @@ function cachedNodes(cluster: ClusterState, address: string): NodeId[] {
 
 function isUndecidable({ cluster, moment, address, client }: Outage): boolean {
   const isConnected = ({ id, isWatching }: NodeFacts): boolean =>
-    moment.couldLead(id, client, address) && (isWatching || moment.hasMajority(id));
+    moment.couldLead(id, client, address) &&
+    ((isWatching && !cluster.isSilent) || moment.hasMajority(id));
   const answersArp = (leader: NodeId): boolean =>
     moment.areLinked(leader, client, interfaceTo(address)) &&
     !moment.canServe(leader, client, address);

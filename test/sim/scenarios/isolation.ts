@@ -139,7 +139,7 @@ const switchReboots = SWITCHES.map(({ how, carrier, blockedMs }): Scenario => ({
 }));
 
 const hearsNeighbors = [2, 3].map((nodes): Scenario => ({
-  name: `no VIP moves at the reboot of a switch if each of ${nodes} nodes still hears its neighbors`,
+  name: `no VIP moves when a switch reboots and each of ${nodes} nodes still hears its neighbors`,
   run(seed, elector) {
     const fixture = afterFailover(seed, elector, nodes);
     const { cluster } = fixture;
