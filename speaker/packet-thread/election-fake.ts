@@ -20,6 +20,7 @@ import type { ElectionIo } from "./packet-loop-system.ts";
 export abstract class FakeElector implements Elector {
   readonly answers = new Map<string, Answer>();
   readonly isIsolated = false;
+  readonly isRecovering = false;
   readonly isKernelSilent = false;
   identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
 

@@ -32,7 +32,7 @@ import type { LoopPart } from "./packet-loop-system.ts";
 /** The system calls and other parts that `InterfaceSockets` needs. Tests pass fakes. */
 export interface InterfaceSocketsSystem extends Omit<
   Layer2DriverSystem,
-  "send" | "isOwnMac" | "gatewayRole" | "kernelAnswers"
+  "send" | "isOwnMac" | "gatewayRole" | "hasGateway" | "kernelAnswers"
 > {
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
@@ -106,6 +106,7 @@ export class InterfaceSockets implements LoopPart {
       send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }),
       isOwnMac: (mac) => this.#interfaces.some((each) => each.mac === mac),
       gatewayRole: (address, mac) => this.#gatewayRole(address, mac),
+      hasGateway: () => this.#connectivity.gatewayMac !== undefined,
       kernelAnswers: (address) =>
         this.#mayHaveAddress(address) && system.kernelAnswersForAllInterfaces(),
     });

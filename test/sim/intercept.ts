@@ -24,6 +24,9 @@ export function intercept(elector: Elector, wrap: Wrap): Elector {
     get isIsolated() {
       return elector.isIsolated;
     },
+    get isRecovering() {
+      return elector.isRecovering;
+    },
     get isKernelSilent() {
       return elector.isKernelSilent;
     },

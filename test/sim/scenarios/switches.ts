@@ -83,6 +83,26 @@ const gatewayElsewhere = ["blocked", "link", "dhcp"].map((how): Scenario => ({
   },
 }));
 
+const emptyCaches = [2, 3].map((nodes): Scenario => ({
+  name: `while the ports of ${nodes} nodes return, ARP requests find only the old leaders`,
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes, elector });
+    const { cluster } = fixture;
+    const { cuts } = cluster.counters;
+    for (const { id } of cluster.nodes) {
+      const blockedMs = 13_000 + 2_000 * Math.sign(id);
+      faults.breakPort(cluster, id, { network: FIRST_INTERFACE, noCarrierMs: 5_000, blockedMs });
+    }
+    // A node needs up to one probe interval to notice that its port forwards.
+    fixture.run(13_350);
+    for (let ms = 0; ms < 5_000; ms += 500) {
+      for (const address of fixture.addresses()) cluster.resolve(address);
+      fixture.run(500);
+    }
+    assert.equal(cluster.counters.cuts, cuts);
+  },
+}));
+
 const preferredWithoutLink: Scenario = {
   name: "a preferred node without a link to the clients gets no VIP when their switch reboots",
   seeds: [1],
@@ -121,6 +141,7 @@ export const switchScenarios: readonly Scenario[] = [
   directCable,
   addressLost,
   ...gatewayElsewhere,
+  ...emptyCaches,
   preferredWithoutLink,
   networkRemoved,
 ];
