@@ -63,8 +63,8 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: returnsWithoutLeader,
   },
   {
-    event: "An isolated node takes a VIP, and its announcement reaches the clients",
-    bound: "One gratuitous ARP, until the leader's next one, which usually follows at once",
+    event: "An isolated node takes a VIP, and the clients hear it before it hears anything",
+    bound: "Until the leader's next gratuitous ARP, which usually follows at once",
     metalLb: "Announces all VIPs for 5 s",
     allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
     allowsOutage: isMisled,
@@ -82,9 +82,10 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: hasMissedSharedLoss,
   },
   {
-    event: "The switch of a cluster of two nodes reboots, and the gateway is in another network",
+    event:
+      "A switch reboots, and most nodes still reach each other, or one of two reaches a gateway",
     bound: "The VIPs move once",
-    metalLb: "Both nodes announce all VIPs when the switch returns",
+    metalLb: "Cuts as many connections in the first case, and few in the second",
   },
   {
     event: "The LAN has a loop for more than 4 s",
@@ -198,8 +199,9 @@ function isMisled({ cluster, ms }: Outage): boolean {
 function isRace({ history, at, openedAt, from, to }: Cut): boolean {
   const isHindered = (moment: Moment): boolean =>
     !moment.exchangeMessages(from, to) ||
-    // A third node that was paused can pass an outdated claim on to a speaker that starts.
+    // A third node that was paused or starts can pass an outdated claim on to a new speaker.
     moment.nodes.some(({ isOn, isAwake, isHung }) => isHung || (isOn && !isAwake)) ||
+    moment.nodes.some(({ id, isStarting }) => isStarting && id !== from && id !== to) ||
     [from, to].some((id) => {
       const { isWatching, isSlow, isPaused } = moment.node(id);
       return !isWatching || isSlow || isPaused;
