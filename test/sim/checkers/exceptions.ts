@@ -232,13 +232,15 @@ function hasMissedSharedLoss({ history, since, address }: Cut): boolean {
 }
 
 function hasMissedAnnouncements({ cluster, address, client }: Outage): boolean {
-  const { history, now, gateway } = cluster;
+  const { history, network, now, gateway } = cluster;
+  const lostAt = network.lostAnnouncementAt(client, address) ?? -Infinity;
   return [...cluster.leaders(address)].some((leader) => {
     const isUnheard = (moment: Moment): boolean =>
       moment.linkTo(leader, address)?.carrier === true &&
       moment.receives(leader) &&
       !moment.areLinked(leader, client, interfaceTo(address));
-    return client === gateway && history.lasted(0, now - STATED_MS.refresh, isUnheard);
+    const since = now - STATED_MS.refresh;
+    return client === gateway && (lostAt > since || history.lasted(0, since, isUnheard));
   });
 }
 
