@@ -61,6 +61,12 @@ const ISOLATION_INTERVALS = 1.5;
  * the retries that make a node down, so one long stall of this process can't do that.
  */
 const MAX_LATE_RETRY_WEIGHT = 4;
+/**
+ * A node that has kept losing and regaining its network for this long starts no further recovery,
+ * until that has stopped for as long. Otherwise, a bad cable would prevent a failover forever. With
+ * less time, a port that forwards some seconds after its link is up would count as flapping.
+ */
+const FLAPPING_MS = 2 * RECOVERY_MS;
 
 /** What the failure detector needs, and the callbacks by which it sends its probes. */
 export interface FailureDetectorOptions {
@@ -105,7 +111,9 @@ export class FailureDetector {
   #receivedAt: Instant | undefined;
   /** When this node last got its network back. */
   #reconnectedAt: Instant | undefined;
-  /** When the recovery that began then ends at the latest. Undefined after that time. */
+  /** When it first did so, in a series without a break of `FLAPPING_MS`. */
+  #firstReconnectedAt: Instant | undefined;
+  /** When the recovery ends at the latest. Undefined after that time. */
   #recoveryEndsAt: Instant | undefined;
   /** When this node last missed a member during the recovery. */
   #missedAt: Instant | undefined;
@@ -187,9 +195,11 @@ export class FailureDetector {
     this.#receivedAt = now;
   }
 
-  /** Records that this node has got its network back, so that its recovery begins. */
+  /** Records that this node has got its network back, so that it recovers, unless it flaps. */
   reconnected(now: Instant): void {
+    if (!isWithin(FLAPPING_MS, this.#reconnectedAt, now)) this.#firstReconnectedAt = now;
     this.#reconnectedAt = now;
+    if (!isWithin(FLAPPING_MS, this.#firstReconnectedAt, now)) return;
     // A member whose port returns in time is heard up to one probe interval later.
     this.#recoveryEndsAt = now + RECOVERY_MS + this.#options.profile.probeIntervalMs;
     this.#missedAt = now;

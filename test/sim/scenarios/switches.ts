@@ -103,6 +103,20 @@ const emptyCaches = [2, 3].map((nodes): Scenario => ({
   },
 }));
 
+const flappingSurvivor: Scenario = {
+  name: "the last node takes over although its own link keeps flapping",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    const { cluster } = fixture;
+    faults.powerOffForGood(cluster, 0);
+    for (let ms = 0; ms < 30_000; ms += 3_000) {
+      faults.breakPort(cluster, 1, { network: FIRST_INTERFACE, noCarrierMs: 200 });
+      if (ms < 12_000) fixture.run(3_000);
+      else fixture.expectServed(1_000, 1_950);
+    }
+  },
+};
+
 const preferredWithoutLink: Scenario = {
   name: "a preferred node without a link to the clients gets no VIP when their switch reboots",
   seeds: [1],
@@ -142,6 +156,7 @@ export const switchScenarios: readonly Scenario[] = [
   addressLost,
   ...gatewayElsewhere,
   ...emptyCaches,
+  flappingSurvivor,
   preferredWithoutLink,
   networkRemoved,
 ];
