@@ -267,11 +267,13 @@ function isUnnoticed({ cluster, moment, address, client, ms }: Outage): boolean 
   });
 }
 
-/** The node in the router's ARP cache, unless another one leads the VIP. */
+/** The node in the router's ARP cache, unless a leader has had the time to announce the VIP. */
 function cachedNodes(cluster: ClusterState, address: string): NodeId[] {
-  const { network, gateway } = cluster;
+  const { network, gateway, nodes, now } = cluster;
   const mac = network.cachedMac(gateway, address);
-  return mac === undefined || cluster.leaders(address).size > 0 ? [] : [network.arp.hostOf(mac)];
+  const hasAnnounced = (id: NodeId): boolean => now - (nodes[id]?.tookAt(address) ?? 0) >= TICK_MS;
+  const isLed = [...cluster.leaders(address)].some(hasAnnounced);
+  return mac === undefined || isLed ? [] : [network.arp.hostOf(mac)];
 }
 
 function isUndecidable({ cluster, moment, address, client }: Outage): boolean {
