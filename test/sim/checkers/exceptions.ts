@@ -63,7 +63,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: returnsWithoutLeader,
   },
   {
-    event: "An isolated node takes a VIP, and the clients hear it before it hears anything",
+    event: "An isolated node takes a VIP, and its announcement or an ARP reply reaches the clients",
     bound: "Until the leader's next gratuitous ARP, which usually follows at once",
     metalLb: "Announces all VIPs for 5 s",
     allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
@@ -115,7 +115,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     event:
-      "The leader drops IP but not ARP. The others lack a quorum, and the API server or a gateway",
+      "The leader answers ARP but drops IP, and the other nodes can't tell which node has failed",
     bound: "As long as that lasts",
     metalLb: "Both nodes answer",
     allowsOutage: isUndecidable,
