@@ -62,9 +62,9 @@ const ISOLATION_INTERVALS = 1.5;
  */
 const MAX_LATE_RETRY_WEIGHT = 4;
 /**
- * A node that has kept losing and regaining its network for this long starts no further recovery,
- * until that has stopped for as long. Otherwise, a bad cable would prevent a failover forever. With
- * less time, a port that forwards some seconds after its link is up would count as flapping.
+ * A node that has kept losing and regaining its network for this long, and has missed a member all
+ * the time, starts no further recovery. Otherwise, a bad cable would prevent a failover forever.
+ * With less time, a port that forwards some seconds after its link is up would count as flapping.
  */
 const FLAPPING_MS = 2 * RECOVERY_MS;
 
@@ -111,7 +111,7 @@ export class FailureDetector {
   #receivedAt: Instant | undefined;
   /** When this node last got its network back. */
   #reconnectedAt: Instant | undefined;
-  /** When it first did so, in a series without a break of `FLAPPING_MS`. */
+  /** When it first did so, since it last reached all members or had a break of `FLAPPING_MS`. */
   #firstReconnectedAt: Instant | undefined;
   /** When the recovery ends at the latest. Undefined after that time. */
   #recoveryEndsAt: Instant | undefined;
@@ -197,7 +197,8 @@ export class FailureDetector {
 
   /** Records that this node has got its network back, so that it recovers, unless it flaps. */
   reconnected(now: Instant): void {
-    if (!isWithin(FLAPPING_MS, this.#reconnectedAt, now)) this.#firstReconnectedAt = now;
+    if (!isWithin(FLAPPING_MS, this.#reconnectedAt, now)) this.#firstReconnectedAt = undefined;
+    this.#firstReconnectedAt ??= now;
     this.#reconnectedAt = now;
     if (!isWithin(FLAPPING_MS, this.#firstReconnectedAt, now)) return;
     // A member whose port returns in time is heard up to one probe interval later.
@@ -307,9 +308,8 @@ export class FailureDetector {
       this.#recoveryEndsAt = undefined;
       this.#missedAt = undefined;
     }
-    if (this.#recoveryEndsAt !== undefined && members.some(({ state }) => state !== "alive")) {
-      this.#missedAt = now;
-    }
+    if (members.every(({ state }) => state === "alive")) this.#firstReconnectedAt = undefined;
+    else if (this.#recoveryEndsAt !== undefined) this.#missedAt = now;
     for (const [node, probe] of this.#probes) {
       const member = this.#options.membership.get(node);
       if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);
