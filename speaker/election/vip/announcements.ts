@@ -127,9 +127,10 @@ export class Announcements {
     const hasKeptClaim = this.#blocked.delete(address) && isLeading(this.#own.get(address));
     const before = this.#answered.get(address);
     const isPending = before?.isPending ?? waitsForDataPlane;
+    const wasHandedOver = before?.wasHandedOver ?? reason === "HandedOver";
     const allowsAll = vip.interfacesOf(this.#node) === "all";
     const answer = { interfaces, allowsAll, isPending, isProvisional: term === PROVISIONAL_TERM };
-    this.#answered.set(address, { ...answer, successor: undefined });
+    this.#answered.set(address, { ...answer, wasHandedOver, successor: undefined });
     const leads = { kind: "leads", address, interfaces, waitsForDataPlane: isPending } as const;
     if (before === undefined) {
       const why = hasKeptClaim ? "InterfacesChanged" : reason;
