@@ -114,11 +114,23 @@ function leavesTester(steps: readonly Step[]): boolean {
   return NODES - new Set(faulty).size >= 2;
 }
 
+/**
+ * Whether the nodes behind a partition have a quorum, so that they win the split brain. Speakers
+ * that have announced their restart don't count.
+ */
+function partitionsMajority(steps: readonly Step[]): boolean {
+  const nodesOf = (fault: string): readonly string[] =>
+    steps.find(({ name }) => name === fault)?.nodes ?? [];
+  const voters = nodeNames(NODES).filter((node) => !nodesOf("SIGTERM").includes(node));
+  return 2 * voters.filter((node) => nodesOf("partition").includes(node)).length > voters.length;
+}
+
 function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
   // A node that receives nothing announces all VIPs once, and their leaders correct that a moment
   // later. So any connection can break.
   const receivesNothing = mode === "layer2" && steps.some(({ name }) => name === "no reception");
-  if (receivesNothing || !leavesOneNode(steps)) return { mayCut: "all" };
+  const losesSplitBrain = mode === "layer2" && partitionsMajority(steps);
+  if (receivesNothing || losesSplitBrain || !leavesOneNode(steps)) return { mayCut: "all" };
   const through = steps
     .filter(({ name }) => !HARMLESS[mode].includes(name))
     .flatMap(({ name, nodes }) =>

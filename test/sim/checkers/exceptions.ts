@@ -128,10 +128,19 @@ export const EXCEPTIONS: readonly Exception[] = [
 ];
 
 function followsAmnesia({ history, at, address, from, to }: Cut): boolean {
+  const haveAllDied = ({ facts }: Moment): boolean =>
+    history.lasted(STATED_MS.outage, facts.at - STATED_MS.service, (moment) => {
+      return !moment.nodes.some(
+        ({ id, hasSpeaker }) => hasSpeaker && moment.isEligible(id, address),
+      );
+    });
   const isAlone = (moment: Moment): boolean =>
     moment.nodes.some(({ id, isStarting }) => {
+      // If all candidates were dead, the VIP has no claim that another speaker could pass on.
       const tells = (other: NodeFacts): boolean =>
-        moment.speakerWorks(other.id) && moment.exchangeMessages(id, other.id);
+        moment.speakerWorks(other.id) &&
+        moment.exchangeMessages(id, other.id) &&
+        (moment.isEligible(other.id, address) || !haveAllDied(moment));
       return isStarting && !moment.nodes.some(tells);
     });
   const row = history.present.row(address);
