@@ -145,6 +145,21 @@ const idleMetalLbWithProxy: Scenario = {
   },
 };
 
+const preemptedAfterPause: Scenario = {
+  name: "after a pause, the only candidate replaces a leader that doesn't know that it isn't one",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, groups: 1, elector });
+    const leader = fixture.anyLeader();
+    const others = allBut(fixture, leader);
+    faults.loseApi(fixture.cluster, others, FOREVER_MS, "away");
+    fixture.setCandidates(fixture.everyoneBut(...others));
+    fixture.run(1_000);
+    faults.pauseMachine(fixture.cluster, leader, 3_000);
+    fixture.run(3_000);
+    fixture.expectServed();
+  },
+};
+
 const preemptedWithHigherTerm: Scenario = {
   name: "after a partition, one leader remains though the other has no API server",
   run(seed, elector) {
@@ -385,6 +400,7 @@ export const edgeCaseScenarios: readonly Scenario[] = [
   idleMetalLbWithCache,
   idleMetalLbWithProxy,
   preemptedWithHigherTerm,
+  preemptedAfterPause,
   unableLeaderNeverSeen,
   hostBehindProxy,
   linkLostWithoutApi,
