@@ -83,9 +83,9 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     event:
-      "A switch reboots, and most nodes still reach each other, or one of two reaches a gateway",
+      "A switch reboots, but most nodes share a hypervisor, or one of only two reaches a router",
     bound: "The VIPs move once",
-    metalLb: "Cuts as many connections in the first case, and few in the second",
+    metalLb: "Cuts as many connections with a shared hypervisor, and few with two nodes",
   },
   {
     event: "The LAN has a loop for more than 4 s",
