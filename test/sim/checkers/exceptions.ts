@@ -175,7 +175,11 @@ function hasAnnouncedBlindly(cut: Cut, id: NodeId): boolean {
   const isBlind = (moment: Moment): boolean => {
     const { hasIp, links } = moment.node(id);
     const hasLink = links.some(({ index, carrier }) => index === FIRST_INTERFACE && carrier);
-    return hasIp && hasLink ? !moment.receives(id) : isElsewhere;
+    // In a silent network, only other nodes send frames.
+    const hasSender =
+      !cluster.isSilent ||
+      moment.nodes.some((each) => each.id !== id && moment.areLinked(id, each.id));
+    return hasIp && hasLink ? !moment.receives(id) || !hasSender : isElsewhere;
   };
   const isHeard = (moment: Moment): boolean =>
     moment.isAttached(id, interfaceTo(address)) && !moment.facts.links.isBlocked(id, client);
