@@ -208,7 +208,12 @@ function yieldsByRank({
 }: Cut): boolean {
   const row = history.present.row(address);
   const wasWithdrawn = history.lasted(0, openedAt, (moment) => moment.row(address) === undefined);
-  const isNew = isFirst && !wasWithdrawn && at - openedAt < STATED_MS.newVip + STATED_MS.handover;
+  // The first leader can have later connections too, after a split brain.
+  const addedAt = history.spans(0, (moment) => moment.row(address) !== undefined).at(-1)?.from ?? 0;
+  const tookAt = cluster.nodes[from]?.tookAt(address) ?? Infinity;
+  const isFirstLeader = isFirst || tookAt - addedAt < STATED_MS.skew;
+  const ledMs = at - (isFirst ? openedAt : tookAt);
+  const isNew = isFirstLeader && !wasWithdrawn && ledMs < STATED_MS.newVip + STATED_MS.handover;
   return (isNew || cluster.failback === "rank") && row !== undefined && ranksBefore(row, to, from);
 }
 

@@ -114,9 +114,11 @@ function mustPreempt(cluster: ClusterState, row: AddressRow, id: NodeId, leader:
     [id, leader].some((each) => {
       const [then, today] = [moment.node(each), present.node(each)];
       const isAffected = !then.isReady || !today.isReady;
-      const differs = (["isReady", "hasStaleRules", "hasSpeaker"] as const).some((fact) => {
-        return then[fact] !== today[fact];
-      });
+      const differs = (["isReady", "hasStaleRules", "hasSpeaker", "isWatching"] as const).some(
+        (fact) => {
+          return then[fact] !== today[fact];
+        },
+      );
       return then.links !== today.links || (isAffected && differs);
     });
   if (!present.speakerWorks(id) || !present.isEligible(id, row.address)) return false;
