@@ -111,7 +111,10 @@ export class FailureDetector {
   #receivedAt: Instant | undefined;
   /** When this node last got its network back. */
   #reconnectedAt: Instant | undefined;
-  /** When it first did so, since it last reached all members or had a break of `FLAPPING_MS`. */
+  /**
+   * The first of a series of reconnections. The series ends when this node reaches all members, or
+   * has had no reconnection for `FLAPPING_MS`.
+   */
   #firstReconnectedAt: Instant | undefined;
   /** When the recovery ends at the latest. Undefined after that time. */
   #recoveryEndsAt: Instant | undefined;

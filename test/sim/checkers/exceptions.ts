@@ -130,9 +130,8 @@ export const EXCEPTIONS: readonly Exception[] = [
 function followsAmnesia({ history, at, address, from, to }: Cut): boolean {
   const haveAllDied = ({ facts }: Moment): boolean =>
     history.lasted(STATED_MS.outage, facts.at - STATED_MS.service, (moment) => {
-      return !moment.nodes.some(
-        ({ id, hasSpeaker }) => hasSpeaker && moment.isEligible(id, address),
-      );
+      const candidates = moment.nodes.filter(({ id }) => moment.isEligible(id, address));
+      return candidates.length > 0 && !candidates.some(({ hasSpeaker }) => hasSpeaker);
     });
   const isAlone = (moment: Moment): boolean =>
     moment.nodes.some(({ id, isStarting }) => {

@@ -71,11 +71,13 @@ export class NoNeedlessOutageChecker implements Checker {
       this.#unservedAt.delete(key);
       return;
     }
-    // Each candidate that doesn't act makes the next one wait.
+    // Each candidate that doesn't act makes the next one wait. A speaker that has never started
+    // does so only for a VIP that has never been announced.
+    const isNew = cluster.network.cachedMac(cluster.gateway, address) === undefined;
     const idle = moment.nodes.filter(({ id, isStarting, isHung }) => {
       if (moment.speakerWorks(id)) return !cluster.api.knows(id, address);
       const hasEverStarted = history.lasted(0, 0, (each) => each.node(id).hasSpeaker);
-      return isStarting || isHung || !hasEverStarted;
+      return isStarting || isHung || (isNew && !hasEverStarted);
     });
     if (idle.length > 0 && now - changedAt < STATED_MS.service + idle.length * STATED_MS.skew) {
       return;
