@@ -5,7 +5,7 @@
  */
 
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { type Instant, LONG_AGO } from "../state-machine/machine.ts";
+import { type Instant, isWithin, LONG_AGO } from "../state-machine/machine.ts";
 import { type MacAddress, macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
 import { decodeNeighborReply, encodeNeighborRequest, subnetsOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
@@ -107,7 +107,7 @@ export class ConnectivityMonitor {
     // A node hears the virtual machines beside it even while the switch is gone. So in the network
     // of a gateway that is known to answer, only its answers count.
     const needsAnswer = gateway !== undefined && gateway.address === this.#provenGateway;
-    if (needsAnswer && !isAnswer && !isStorm) return false;
+    if (needsAnswer && !isAnswer && !(isStorm && this.#wasJustReceiving(now))) return false;
     // Only frames on the node's interface and on the gateway's interface count, because others may
     // lead only to this node's pods. The gateway's interface is included because the network
     // between the nodes can be a direct cable without other traffic.
@@ -145,6 +145,16 @@ export class ConnectivityMonitor {
   nextTimeout(): Instant | undefined {
     if (this.#gateway === undefined) return undefined;
     return this.#probedAt + GATEWAY_INTERVAL_MS[this.#unanswered > 0 ? "unanswered" : "answered"];
+  }
+
+  /**
+   * Whether the gateway has missed only a few probes, or a frame has counted since. A storm doesn't
+   * explain a longer silence that came before it. If it ended that silence, the node would wait for
+   * the others as after a reboot of the switch, so any host could delay a failover.
+   */
+  #wasJustReceiving(now: Instant): boolean {
+    const recentMs = BROADCAST_AFTER * MIN_GATEWAY_INTERVAL_MS;
+    return this.#unanswered < BROADCAST_AFTER || isWithin(recentMs, this.#reportedAt, now);
   }
 
   /** Returns true if the frame is the gateway's answer to an open probe. */
