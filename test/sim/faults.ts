@@ -6,7 +6,7 @@
 import { PROFILES } from "../../speaker/election/timing.ts";
 import { USUAL_LAG_MS } from "./api-server.ts";
 import type { FaultKind } from "./cluster-state.ts";
-import type { Cluster } from "./cluster.ts";
+import { type Cluster, OTHER_ADDRESS } from "./cluster.ts";
 import { type NodeId, nodeName } from "./events.ts";
 import { FIRST_INTERFACE, type Interfaces } from "./interfaces.ts";
 import { GOOD_LINKS, type HostId, type LinkQuality } from "./links.ts";
@@ -234,6 +234,13 @@ function blockPairs(
 export function blackout(cluster: Cluster, ms: number): void {
   const hosts = [cluster.client, cluster.gateway, ...cluster.nodes.map(({ id }) => id)];
   cluster.at(cluster.now + ms, block(cluster, hosts, hosts, "blackout"));
+}
+
+/** A broadcast storm: the client sends 5,000 ARP requests per second for `ms`. */
+export function flood(cluster: Cluster, ms: number): void {
+  for (let at = 0; at < ms; at += 0.2) {
+    cluster.at(cluster.now + at, () => cluster.resolve(OTHER_ADDRESS));
+  }
 }
 
 /** The details of a link failure. */

@@ -62,9 +62,9 @@ const ISOLATION_INTERVALS = 1.5;
  */
 const MAX_LATE_RETRY_WEIGHT = 4;
 /**
- * A node that has kept losing and regaining its network for this long, and has missed a member all
- * the time, starts no further recovery. Otherwise, a bad cable would prevent a failover forever.
- * With less time, a port that forwards some seconds after its link is up would count as flapping.
+ * While a node keeps losing and regaining its network, its recoveries wait at most this long in all
+ * for a missing member. Otherwise, a bad cable would prevent a failover forever. With less time, a
+ * switch that fails twice in a row would move VIPs.
  */
 const FLAPPING_MS = 2 * RECOVERY_MS;
 
@@ -112,10 +112,11 @@ export class FailureDetector {
   /** When this node last got its network back. */
   #reconnectedAt: Instant | undefined;
   /**
-   * The first of a series of reconnections. The series ends when this node reaches all members, or
-   * has had no reconnection for `FLAPPING_MS`.
+   * How long this node has spent in recoveries, up to `#countedAt`. The count starts again when the
+   * node reaches all members, or has had no reconnection for `FLAPPING_MS`.
    */
-  #firstReconnectedAt: Instant | undefined;
+  #recoveredMs = 0;
+  #countedAt: Instant = LONG_AGO;
   /** When the recovery ends at the latest. Undefined after that time. */
   #recoveryEndsAt: Instant | undefined;
   /** When this node last missed a member during the recovery. */
@@ -146,6 +147,7 @@ export class FailureDetector {
    * and waits for those whose ports return later than its own.
    */
   isRecovering(now: Instant): boolean {
+    if (this.#recoveredMs >= FLAPPING_MS) return false;
     const isWaiting = isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
     const firstFrameMs = ISOLATION_INTERVALS * this.#options.profile.probeIntervalMs;
     return isWaiting && (this.isReceiving(now) || isWithin(firstFrameMs, this.#reconnectedAt, now));
@@ -198,12 +200,11 @@ export class FailureDetector {
     this.#receivedAt = now;
   }
 
-  /** Records that this node has got its network back, so that it recovers, unless it flaps. */
+  /** Records that this node has got its network back, so that it recovers. */
   reconnected(now: Instant): void {
-    if (!isWithin(FLAPPING_MS, this.#reconnectedAt, now)) this.#firstReconnectedAt = undefined;
-    this.#firstReconnectedAt ??= now;
+    if (!isWithin(FLAPPING_MS, this.#reconnectedAt, now)) this.#recoveredMs = 0;
     this.#reconnectedAt = now;
-    if (!isWithin(FLAPPING_MS, this.#firstReconnectedAt, now)) return;
+    this.#countedAt = now;
     // A member whose port returns in time is heard up to one probe interval later.
     this.#recoveryEndsAt = now + RECOVERY_MS + this.#options.profile.probeIntervalMs;
     this.#missedAt = now;
@@ -306,13 +307,7 @@ export class FailureDetector {
 
   /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
-    const members = this.#options.membership.all();
-    if (isDue(this.#recoveryEndsAt, now)) {
-      this.#recoveryEndsAt = undefined;
-      this.#missedAt = undefined;
-    }
-    if (members.every(({ state }) => state === "alive")) this.#firstReconnectedAt = undefined;
-    else if (this.#recoveryEndsAt !== undefined) this.#missedAt = now;
+    this.#continueRecovery(now);
     for (const [node, probe] of this.#probes) {
       const member = this.#options.membership.get(node);
       if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);
@@ -321,6 +316,18 @@ export class FailureDetector {
     this.#nextInterval = nextTick(this.#nextInterval, this.#options.profile.probeIntervalMs, now);
     this.#probeObserved(now);
     return true;
+  }
+
+  #continueRecovery(now: Instant): void {
+    if (this.isRecovering(now)) this.#recoveredMs += now - this.#countedAt;
+    this.#countedAt = now;
+    if (isDue(this.#recoveryEndsAt, now)) {
+      this.#recoveryEndsAt = undefined;
+      this.#missedAt = undefined;
+    }
+    const members = this.#options.membership.all();
+    if (members.every(({ state }) => state === "alive")) this.#recoveredMs = 0;
+    else if (this.#recoveryEndsAt !== undefined) this.#missedAt = now;
   }
 
   #probeObserved(now: Instant): void {

@@ -109,13 +109,59 @@ const flappingSurvivor: Scenario = {
     const fixture = new Fixture({ seed, nodes: 2, elector });
     const { cluster } = fixture;
     faults.powerOffForGood(cluster, 0);
-    for (let ms = 0; ms < 30_000; ms += 3_000) {
+    for (let ms = 0; ms < 30_000; ms += 2_500) {
       faults.breakPort(cluster, 1, { network: FIRST_INTERFACE, noCarrierMs: 200 });
-      if (ms < 12_000) fixture.run(3_000);
-      else fixture.expectServed(1_000, 1_950);
+      if (ms < 7_500) fixture.run(2_500);
+      else fixture.expectServed(300, 2_150);
     }
   },
 };
+
+const bouncingLinks = [2, 3].map((nodes): Scenario => ({
+  name: `no connection is cut if the links of ${nodes} nodes bounce while their switch boots`,
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes, elector });
+    const { cluster } = fixture;
+    const { cuts } = cluster.counters;
+    for (let bounce = 0; bounce < 4; bounce++) {
+      for (const { id } of cluster.nodes) {
+        const blockedMs = 4_500 + 2_000 * Math.sign(id);
+        faults.breakPort(cluster, id, { network: FIRST_INTERFACE, noCarrierMs: 2_000, blockedMs });
+      }
+      fixture.run(4_000);
+    }
+    fixture.expectServed(3_000);
+    assert.equal(cluster.counters.cuts, cuts);
+  },
+}));
+
+const loop: Scenario = {
+  name: "no VIP moves if a loop in the LAN cuts a node off for 3 s",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, elector });
+    const { cluster } = fixture;
+    const begin = cluster.now;
+    faults.flood(cluster, 3_000);
+    cluster.at(begin + 3_000, faults.unplug(cluster, fixture.anyLeader(), { uplink: true }));
+    fixture.run(8_000);
+    fixture.expectNoMoves(begin);
+  },
+};
+
+const floods = [
+  { when: "that drowns the gateway's answers", startMs: 0, gatewayAwayMs: 3_500 },
+  { when: "after the gateway has died too", startMs: 3_000, gatewayAwayMs: FOREVER_MS },
+].map(({ when, startMs, gatewayAwayMs }): Scenario => ({
+  name: `the last node takes over within 5 s in a flood ${when}`,
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    const { cluster } = fixture;
+    faults.powerOffForGood(cluster, fixture.anyLeader());
+    cluster.at(cluster.now + gatewayAwayMs, faults.block(cluster, [cluster.gateway], [0, 1]));
+    cluster.at(cluster.now + startMs, () => faults.flood(cluster, 5_000));
+    fixture.untilLed(5_000);
+  },
+}));
 
 const preferredWithoutLink: Scenario = {
   name: "a preferred node without a link to the clients gets no VIP when their switch reboots",
@@ -149,7 +195,7 @@ const networkRemoved: Scenario = {
   },
 };
 
-/** The scenarios with a second gateway interface, a direct cable, or nodes without a link. */
+/** The scenarios with a second gateway interface, a direct cable, lost links, or a flood. */
 export const switchScenarios: readonly Scenario[] = [
   withoutOwnSwitch,
   directCable,
@@ -157,6 +203,9 @@ export const switchScenarios: readonly Scenario[] = [
   ...gatewayElsewhere,
   ...emptyCaches,
   flappingSurvivor,
+  ...bouncingLinks,
+  loop,
+  ...floods,
   preferredWithoutLink,
   networkRemoved,
 ];
