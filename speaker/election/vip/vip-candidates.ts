@@ -222,8 +222,8 @@ export class VipCandidates {
     const info = hasLostLink ? withoutFormerSubnets(published) : published;
     const priority = this.#priorityOf(node, "successor", info);
     if (priority === undefined) return undefined;
-    // But no preference is worth a move to a node that can't reach the clients either.
-    if (hasLostLink && priority.interfaceScore <= leader.interfaceScore) return undefined;
+    // But nothing is worth a move to a node that has no link to the VIP's subnet either.
+    if (hasLostLink && priority.interfaceScore < INTERFACE_SCORES.inSubnet) return undefined;
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
     // advantage for a node whose own rules are stale too.
     const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));

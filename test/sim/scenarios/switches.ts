@@ -2,6 +2,7 @@
 
 import { strict as assert } from "node:assert";
 import { STATED_MS } from "../checkers/stated-times.ts";
+import { nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
 import { FIRST_INTERFACE, SECOND } from "../interfaces.ts";
 import { type Scenario, Fixture } from "./fixture.ts";
@@ -182,6 +183,22 @@ const preferredWithoutLink: Scenario = {
   },
 };
 
+const partlyNamed: Scenario = {
+  name: "no VIP moves when the clients' switch reboots, and only some nodes have a named interface",
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = fixture;
+    const [leader, begin] = [fixture.anyLeader(), cluster.now];
+    const named = { node: nodeName(leader), score: 0, interfaces: [`eth${SECOND.interface}`] };
+    fixture.setCandidates([named, ...fixture.everyoneBut(leader)]);
+    const fault = { network: SECOND.interface, noCarrierMs: 10_000 };
+    for (const { id } of cluster.nodes) faults.breakPort(cluster, id, fault);
+    fixture.expectServed(10_100);
+    fixture.expectNoMoves(begin);
+  },
+};
+
 const networkRemoved: Scenario = {
   name: "preferences count again five minutes after all nodes have lost the VIPs' network",
   seeds: [1],
@@ -207,5 +224,6 @@ export const switchScenarios: readonly Scenario[] = [
   loop,
   ...floods,
   preferredWithoutLink,
+  partlyNamed,
   networkRemoved,
 ];
