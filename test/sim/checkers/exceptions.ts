@@ -17,6 +17,8 @@ import { STATED_MS } from "./stated-times.ts";
 const MISLED_MS = 1_500;
 /** The time from the return of a node's port until the answer to its next probe. */
 const NOTICE_MS = 350;
+/** After an announcement within this time of a takeover, another one follows before the refresh. */
+const REPEATS_MS = 20_000;
 
 /** A connection that was cut, and what the checkers need to judge that. */
 export interface Cut extends Extract<SimEvent, { kind: "cut" }> {
@@ -103,9 +105,12 @@ export const EXCEPTIONS: readonly Exception[] = [
     event: "The leader's speaker restarts, and a hypervisor filters the proxy responder's replies",
     bound: "New clients wait for up to 20 s",
     metalLb: "Moves the VIP, and later moves it back",
-    allowsOutage: ({ cluster, moment }) =>
+    allowsOutage: ({ cluster, moment, address }) =>
       cluster.network.arp.filtersSpoofing &&
-      moment.nodes.some(({ stopReason, isAbandoned }) => stopReason !== undefined && !isAbandoned),
+      cachedNodes(cluster, address).some((id) => {
+        const node = moment.nodes[id];
+        return node?.stopReason !== undefined && !node.isAbandoned;
+      }),
   },
   {
     event: "A client can't reach the leader, but the other speakers can, and see no lost link",
@@ -195,10 +200,13 @@ function hasAnnouncedBlindly(cut: Cut, id: NodeId): boolean {
   return wasHeard && (hasWaited || !history.at(tookAt).speakerWorks(from));
 }
 
-function isMisled({ cluster, ms }: Outage): boolean {
-  const { history, now } = cluster;
+function isMisled({ cluster, address, ms }: Outage): boolean {
+  const { history, nodes, now } = cluster;
   const isAnyBlind = (moment: Moment): boolean =>
-    moment.nodes.some(({ id }) => !moment.receives(id));
+    moment.nodes.some(({ id }) => {
+      const hasTaken = (nodes[id]?.tookAt(address) ?? 0) > 0;
+      return hasTaken && moment.isAttached(id, interfaceTo(address)) && !moment.receives(id);
+    });
   const isUnreliable = (moment: Moment): boolean =>
     isAnyBlind(moment) &&
     moment.nodes.some(({ isLossy, stopReason }) => isLossy || stopReason === "update");
@@ -247,12 +255,20 @@ function hasMissedAnnouncements({ cluster, address, client }: Outage): boolean {
   const { history, network, now, gateway } = cluster;
   const lostAt = network.lostAnnouncementAt(client, address) ?? -Infinity;
   return [...cluster.leaders(address)].some((leader) => {
+    // A new leader repeats its announcement, and each gap is at most twice the time so far.
+    const ledMs = Math.max(0, lostAt - (cluster.nodes[leader]?.tookAt(address) ?? 0));
+    const gapMs = ledMs < REPEATS_MS ? 2 * ledMs + STATED_MS.failover : STATED_MS.refresh;
     const isUnheard = (moment: Moment): boolean =>
       moment.linkTo(leader, address)?.carrier === true &&
       moment.receives(leader) &&
+      !moment.nodes.some(({ id }) => {
+        return (
+          id !== leader && moment.couldLead(id, client, address) && !moment.canTalk(id, leader)
+        );
+      }) &&
       !moment.areLinked(leader, client, interfaceTo(address));
     const since = now - STATED_MS.refresh;
-    return client === gateway && (lostAt > since || history.lasted(0, since, isUnheard));
+    return client === gateway && (now - lostAt < gapMs || history.lasted(0, since, isUnheard));
   });
 }
 

@@ -14,6 +14,8 @@ const TOLERANCE_MS = 60;
 const PROBE_INTERVAL_MS = 300;
 /** A speaker can act on a state that is this old, because its watch is late or it was paused. */
 const REACTION_MS = 5_000;
+/** A fault that ended this long ago explains no cut, however old the connection is. */
+const AFTERMATH_MS = 10_000;
 
 type Condition = (moment: Moment) => boolean;
 
@@ -38,7 +40,12 @@ export class NoNeedlessCutChecker implements Checker {
     this.checks += 1;
     const { history, now } = cluster;
     history.observe(cluster);
-    const cut = { ...event, cluster, history, since: Math.min(event.openedAt, now - REACTION_MS) };
+    // Clients notice a move only when they can reach the new node, which can be much later.
+    const movedAt = cluster.leaders(event.address).has(event.to)
+      ? (cluster.nodes[event.to]?.tookAt(event.address) ?? now)
+      : now;
+    const since = Math.max(movedAt - AFTERMATH_MS, Math.min(event.openedAt, now - REACTION_MS));
+    const cut = { ...event, cluster, history, since };
     const reasons = [
       isIneligible,
       isRegrouped,
@@ -93,7 +100,10 @@ function losesSplitBrain(cut: Cut): boolean {
   const { cluster, history, address, from, to, openedAt } = cut;
   const hasKeptSpeaker = !history.lasted(0, openedAt, (moment) => !moment.node(to).hasSpeaker);
   const wasLeader = (cluster.nodes[to]?.tookAt(address) ?? Infinity) <= openedAt;
-  if (hasKeptSpeaker && wasLeader) return true;
+  // A former leader wins nothing, nor does one without its own IP address against one with it.
+  const hasIp = (id: NodeId): boolean => history.present.node(id).hasIp;
+  const mayWin = cluster.leaders(address).has(to) && (hasIp(to) || !hasIp(from));
+  if (hasKeptSpeaker && wasLeader && mayWin) return true;
   return history.present.nodes.some(({ id }) => id !== from && wasOutOfReach(cut, id));
 }
 
@@ -196,17 +206,12 @@ function byReadiness({ history, since, from, at, address }: Cut, id: NodeId): bo
 }
 
 /** Key 9 counts with `failback: rank`, and for the first leader of a new VIP. */
-function yieldsByRank({
-  cluster,
-  history,
-  from,
-  to,
-  address,
-  at,
-  openedAt,
-  isFirst,
-}: Cut): boolean {
-  const row = history.present.row(address);
+function yieldsByRank(cut: Cut): boolean {
+  const { cluster, history, from, to, address, at, openedAt, isFirst } = cut;
+  const isAhead: Condition = (moment) => {
+    const row = moment.row(address);
+    return row !== undefined && ranksBefore(row, to, from);
+  };
   const wasWithdrawn = history.lasted(0, openedAt, (moment) => moment.row(address) === undefined);
   // The first leader can have later connections too, after a split brain.
   const addedAt = history.spans(0, (moment) => moment.row(address) !== undefined).at(-1)?.from ?? 0;
@@ -214,7 +219,7 @@ function yieldsByRank({
   const isFirstLeader = isFirst || tookAt - addedAt < STATED_MS.skew;
   const ledMs = at - (isFirst ? openedAt : tookAt);
   const isNew = isFirstLeader && !wasWithdrawn && ledMs < STATED_MS.newVip + STATED_MS.handover;
-  return (isNew || cluster.failback === "rank") && row !== undefined && ranksBefore(row, to, from);
+  return (isNew || cluster.failback === "rank") && history.lasted(0, at - REACTION_MS, isAhead);
 }
 
 /**
