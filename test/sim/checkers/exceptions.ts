@@ -17,8 +17,6 @@ import { STATED_MS } from "./stated-times.ts";
 const MISLED_MS = 1_500;
 /** The time from the return of a node's port until the answer to its next probe. */
 const NOTICE_MS = 350;
-/** After an announcement within this time of a takeover, another one follows before the refresh. */
-const REPEATS_MS = 20_000;
 
 /** A connection that was cut, and what the checkers need to judge that. */
 export interface Cut extends Extract<SimEvent, { kind: "cut" }> {
@@ -54,8 +52,8 @@ export interface Exception {
 export const EXCEPTIONS: readonly Exception[] = [
   {
     event: "A speaker starts, and no other one can tell it who leads",
-    bound: "Each VIP goes to its first node in rank",
-    metalLb: "Keeps each VIP on that node anyway",
+    bound: "Each VIP goes to its first node in rank, by way of another if that one starts late",
+    metalLb: "Also moves each VIP to the first running node in rank",
     allowsCut: followsAmnesia,
   },
   {
@@ -66,7 +64,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     event: "An isolated node takes a VIP, and its announcement or an ARP reply reaches the clients",
-    bound: "Until the leader's next gratuitous ARP, which usually follows at once",
+    bound: "Until the leader's next gratuitous ARP, which follows at once if its port forwards",
     metalLb: "Announces all VIPs for 5 s",
     allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
     allowsOutage: isMisled,
@@ -117,6 +115,12 @@ export const EXCEPTIONS: readonly Exception[] = [
     bound: "As long as that lasts, and a minute more. The connection test reports it",
     metalLb: "The same, without a report",
     allowsOutage: (outage) => isUnnoticed(outage) || hasMissedAnnouncements(outage),
+  },
+  {
+    event: "The network drops each gratuitous ARP that a new leader has sent so far",
+    bound: "Until the next one arrives, or the client's ARP entry expires",
+    metalLb: "The same",
+    allowsOutage: hasLostAnnouncement,
   },
   {
     event:
@@ -252,23 +256,29 @@ function hasMissedSharedLoss({ history, since, address }: Cut): boolean {
 }
 
 function hasMissedAnnouncements({ cluster, address, client }: Outage): boolean {
-  const { history, network, now, gateway } = cluster;
-  const lostAt = network.lostAnnouncementAt(client, address) ?? -Infinity;
+  const { history, now, gateway } = cluster;
   return [...cluster.leaders(address)].some((leader) => {
-    // A new leader repeats its announcement, and each gap is at most twice the time so far.
-    const ledMs = Math.max(0, lostAt - (cluster.nodes[leader]?.tookAt(address) ?? 0));
-    const gapMs = ledMs < REPEATS_MS ? 2 * ledMs + STATED_MS.failover : STATED_MS.refresh;
+    const wouldReplace = (moment: Moment, id: NodeId): boolean =>
+      id !== leader && moment.couldLead(id, client, address) && !moment.canTalk(id, leader);
     const isUnheard = (moment: Moment): boolean =>
       moment.linkTo(leader, address)?.carrier === true &&
       moment.receives(leader) &&
-      !moment.nodes.some(({ id }) => {
-        return (
-          id !== leader && moment.couldLead(id, client, address) && !moment.canTalk(id, leader)
-        );
-      }) &&
+      !moment.nodes.some(({ id }) => wouldReplace(moment, id)) &&
       !moment.areLinked(leader, client, interfaceTo(address));
-    const since = now - STATED_MS.refresh;
-    return client === gateway && (now - lostAt < gapMs || history.lasted(0, since, isUnheard));
+    return client === gateway && history.lasted(0, now - STATED_MS.refresh, isUnheard);
+  });
+}
+
+function hasLostAnnouncement({ cluster, moment, address, client }: Outage): boolean {
+  const { network, nodes, now, gateway } = cluster;
+  const lostAt = network.lostAnnouncementAt(client, address);
+  if (lostAt === undefined || client !== gateway) return false;
+  return [...cluster.leaders(address)].some((leader) => {
+    // A new leader repeats its announcement, and each gap is at most twice the time so far. One
+    // that may be isolated repeats nothing.
+    const ledMs = Math.max(0, lostAt - (nodes[leader]?.tookAt(address) ?? 0));
+    const gapMs = moment.hasMajority(leader) ? 2 * ledMs + STATED_MS.failover : Infinity;
+    return now - lostAt < Math.min(gapMs, STATED_MS.refresh);
   });
 }
 
