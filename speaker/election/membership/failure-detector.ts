@@ -25,17 +25,12 @@
  * member dead. So does a node in a broadcast storm.
  */
 
-import {
-  type Instant,
-  isDue,
-  isWithin,
-  LONG_AGO,
-  type Random,
-} from "../../state-machine/machine.ts";
+import { type Instant, isWithin, LONG_AGO, type Random } from "../../state-machine/machine.ts";
 import type { Rumor } from "../messages/message.ts";
-import { LEARN_CLAIMS_MS, type Profile, RECOVERY_MS, RESTART_TIMEOUT_MS } from "../timing.ts";
+import { type Profile, RESTART_TIMEOUT_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
 import { MAX_ALL_PAIRS } from "./observers.ts";
+import { Recovery } from "./recovery.ts";
 
 /**
  * The most dead members that are probed in one interval. The next intervals probe the others. With
@@ -61,12 +56,6 @@ const ISOLATION_INTERVALS = 1.5;
  * the retries that make a node down, so one long stall of this process can't do that.
  */
 const MAX_LATE_RETRY_WEIGHT = 4;
-/**
- * While a node keeps losing and regaining its network, its recoveries wait at most this long in all
- * for a missing member. Otherwise, a bad cable would prevent a failover forever. With less time, a
- * switch that fails twice in a row would move VIPs.
- */
-const FLAPPING_MS = 2 * RECOVERY_MS;
 
 /** What the failure detector needs, and the callbacks by which it sends its probes. */
 export interface FailureDetectorOptions {
@@ -109,18 +98,7 @@ export class FailureDetector {
   #nextDeadIndex = 0;
   #nextInterval: Instant = LONG_AGO;
   #receivedAt: Instant | undefined;
-  /** When this node last got its network back. */
-  #reconnectedAt: Instant | undefined;
-  /**
-   * How long this node has spent in recoveries, up to `#countedAt`. The count starts again when the
-   * node reaches all members, or has had no reconnection for `FLAPPING_MS`.
-   */
-  #recoveredMs = 0;
-  #countedAt: Instant = LONG_AGO;
-  /** When the recovery ends at the latest. Undefined after that time. */
-  #recoveryEndsAt: Instant | undefined;
-  /** When this node last missed a member during the recovery. */
-  #missedAt: Instant | undefined;
+  readonly #recovery: Recovery;
   /** When this node last saw a broadcast storm. */
   #stormAt: Instant | undefined;
   /** Since when this node has a usable interface and its own IP. Undefined without them. */
@@ -128,6 +106,7 @@ export class FailureDetector {
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
+    this.#recovery = new Recovery(options.profile);
     this.#firstSequence = Math.floor(options.random.next() * 2 ** 46);
     this.#sequence = this.#firstSequence;
   }
@@ -147,10 +126,9 @@ export class FailureDetector {
    * and waits for those whose ports return later than its own.
    */
   isRecovering(now: Instant): boolean {
-    if (this.#recoveredMs >= FLAPPING_MS) return false;
-    const isWaiting = isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
     const firstFrameMs = ISOLATION_INTERVALS * this.#options.profile.probeIntervalMs;
-    return isWaiting && (this.isReceiving(now) || isWithin(firstFrameMs, this.#reconnectedAt, now));
+    const isNew = isWithin(firstFrameMs, this.#recovery.beganAt, now);
+    return this.#recovery.isWaiting(now) && (this.isReceiving(now) || isNew);
   }
 
   /** Whether a member's kernel has left a retry unanswered. A busy speaker can't cause that. */
@@ -198,16 +176,12 @@ export class FailureDetector {
     const silentMs = now - (this.#receivedAt ?? now);
     if (!this.isReceiving(now) && silentMs >= this.#options.profile.outageMs) this.reconnected(now);
     this.#receivedAt = now;
+    this.#recovery.received(now);
   }
 
   /** Records that this node has got its network back, so that it recovers. */
   reconnected(now: Instant): void {
-    if (!isWithin(FLAPPING_MS, this.#reconnectedAt, now)) this.#recoveredMs = 0;
-    this.#reconnectedAt = now;
-    this.#countedAt = now;
-    // A member whose port returns in time is heard up to one probe interval later.
-    this.#recoveryEndsAt = now + RECOVERY_MS + this.#options.profile.probeIntervalMs;
-    this.#missedAt = now;
+    this.#recovery.begin(now);
   }
 
   /** Records that frames arrive at the rate of a broadcast storm. */
@@ -300,14 +274,15 @@ export class FailureDetector {
   }
 
   nextTimeout(): Instant {
-    let next = Math.min(this.#nextInterval, this.#recoveryEndsAt ?? Infinity);
+    let next = Math.min(this.#nextInterval, this.#recovery.endsAt ?? Infinity);
     for (const { nextAt } of this.#probes.values()) next = Math.min(next, nextAt);
     return next;
   }
 
   /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
-    this.#continueRecovery(now);
+    const areAllAlive = this.#options.membership.all().every(({ state }) => state === "alive");
+    this.#recovery.update(areAllAlive, now);
     for (const [node, probe] of this.#probes) {
       const member = this.#options.membership.get(node);
       if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);
@@ -316,18 +291,6 @@ export class FailureDetector {
     this.#nextInterval = nextTick(this.#nextInterval, this.#options.profile.probeIntervalMs, now);
     this.#probeObserved(now);
     return true;
-  }
-
-  #continueRecovery(now: Instant): void {
-    if (this.isRecovering(now)) this.#recoveredMs += now - this.#countedAt;
-    this.#countedAt = now;
-    if (isDue(this.#recoveryEndsAt, now)) {
-      this.#recoveryEndsAt = undefined;
-      this.#missedAt = undefined;
-    }
-    const members = this.#options.membership.all();
-    if (members.every(({ state }) => state === "alive")) this.#recoveredMs = 0;
-    else if (this.#recoveryEndsAt !== undefined) this.#missedAt = now;
   }
 
   #probeObserved(now: Instant): void {

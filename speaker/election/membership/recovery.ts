@@ -1,0 +1,83 @@
+/**
+ * The ports of a switch return one by one. So a node that has just got its network back _recovers_:
+ * it waits for the members that are still missing, and learns their claims, before it takes a VIP.
+ */
+
+import { type Instant, isDue, isWithin, LONG_AGO } from "../../state-machine/machine.ts";
+import { LEARN_CLAIMS_MS, type Profile, RECOVERY_MS } from "../timing.ts";
+
+/**
+ * While a node keeps losing and regaining its network, it waits for a missing member only as long
+ * as this number of recoveries take. Otherwise, a bad cable would prevent a failover forever. With
+ * fewer, a switch that fails twice in a row would move VIPs.
+ */
+const MAX_RECOVERIES = 2;
+
+/** Decides for how long this node waits for the members after its network has returned. */
+export class Recovery {
+  /** The longest time of one recovery. */
+  readonly #lengthMs: number;
+  #beganAt: Instant | undefined;
+  #endsAt: Instant | undefined;
+  /** When this node last missed a member during the recovery. */
+  #missedAt: Instant | undefined;
+  /** Whether a frame has arrived during the recovery. A link alone brings no member back. */
+  #hasReceived = false;
+  /** How long the recent recoveries have waited since their first frames, up to `#countedAt`. */
+  #waitedMs = 0;
+  #countedAt: Instant = LONG_AGO;
+
+  constructor({ probeIntervalMs }: Profile) {
+    // A member whose port returns in time is heard up to one probe interval later.
+    this.#lengthMs = RECOVERY_MS + probeIntervalMs;
+  }
+
+  /** When this node last got its network back. */
+  get beganAt(): Instant | undefined {
+    return this.#beganAt;
+  }
+
+  /** When the recovery ends at the latest. Undefined after that time. */
+  get endsAt(): Instant | undefined {
+    return this.#endsAt;
+  }
+
+  /** Whether this node still waits for a member, or for the claims of one that has returned. */
+  isWaiting(now: Instant): boolean {
+    return isWithin(LEARN_CLAIMS_MS, this.#missedAt, now);
+  }
+
+  /** Records that this node has got its network back. */
+  begin(now: Instant): void {
+    const limitMs = MAX_RECOVERIES * this.#lengthMs;
+    this.#count(now);
+    if (!isWithin(limitMs, this.#beganAt, now)) this.#waitedMs = 0;
+    this.#beganAt = now;
+    if (this.#waitedMs >= limitMs) return;
+    this.#endsAt = now + Math.min(this.#lengthMs, limitMs - this.#waitedMs);
+    this.#missedAt = now;
+    this.#hasReceived = false;
+  }
+
+  /** Records that a frame has arrived from another host. */
+  received(now: Instant): void {
+    this.#count(now);
+    this.#hasReceived = true;
+  }
+
+  /** Records whether all members are alive, and ends the recovery if its time is over. */
+  update(areAllAlive: boolean, now: Instant): void {
+    this.#count(now);
+    if (isDue(this.#endsAt, now)) {
+      this.#endsAt = undefined;
+      this.#missedAt = undefined;
+    }
+    if (areAllAlive) this.#waitedMs = 0;
+    else if (this.#endsAt !== undefined) this.#missedAt = now;
+  }
+
+  #count(now: Instant): void {
+    if (this.#endsAt !== undefined && this.#hasReceived) this.#waitedMs += now - this.#countedAt;
+    this.#countedAt = now;
+  }
+}
