@@ -63,14 +63,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     allowsCut: returnsWithoutLeader,
   },
   {
-    event: "An isolated node takes a VIP, and its announcement or an ARP reply reaches the clients",
-    bound: "Until the leader's next gratuitous ARP, which follows at once if its port forwards",
+    event: "A node that is cut off takes a VIP, and its announcement or ARP reply reaches a client",
+    bound: "Until the leader's next gratuitous ARP, which follows at once if it hears that node",
     metalLb: "Announces all VIPs for 5 s",
     allowsCut: (cut) => hasAnnouncedBlindly(cut, cut.to) || hasAnnouncedBlindly(cut, cut.from),
-    allowsOutage: isMisled,
+    allowsOutage: (outage) => isMisled(outage) || isMisledUnheard(outage),
   },
   {
-    event: "Two nodes take a VIP, because a node lacks the API server, messages, or CPU time",
+    event: "Two nodes take a VIP, for lack of the API server, a link, messages, or CPU time",
     bound: "The connections of the first 6 s",
     metalLb: "Both nodes answer while they disagree",
     allowsCut: isRace,
@@ -220,7 +220,27 @@ function isMisled({ cluster, address, ms }: Outage): boolean {
   );
 }
 
-function isRace({ history, at, openedAt, from, to }: Cut): boolean {
+/** The router sends to a node that took the VIP in a partition, and failed before it healed. */
+function isMisledUnheard({ cluster, address, client }: Outage): boolean {
+  const { history, network, nodes, now, gateway } = cluster;
+  const mac = network.cachedMac(gateway, address);
+  const other = mac === undefined ? undefined : nodes[network.arp.hostOf(mac)];
+  if (client !== gateway || other === undefined) return false;
+  const tookAt = other.tookAt(address);
+  return [...cluster.leaders(address)].some((leader) => {
+    const isHealed = (moment: Moment): boolean =>
+      moment.speakerWorks(other.id) && moment.areLinked(other.id, leader);
+    const servesUnheard = (moment: Moment): boolean =>
+      moment.canServe(other.id, client, address) && moment.facts.links.isBlocked(other.id, leader);
+    return (
+      (nodes[leader]?.tookAt(address) ?? now) < tookAt &&
+      history.lasted(0, now - STATED_MS.refresh, servesUnheard) &&
+      !history.lasted(NOTICE_MS, tookAt, isHealed)
+    );
+  });
+}
+
+function isRace({ cluster, history, address, at, openedAt, from, to }: Cut): boolean {
   const isHindered = (moment: Moment): boolean =>
     !moment.exchangeMessages(from, to) ||
     // A third node that was paused or starts can pass an outdated claim on to a new speaker.
@@ -230,8 +250,14 @@ function isRace({ history, at, openedAt, from, to }: Cut): boolean {
       const { isWatching, isSlow, isPaused } = moment.node(id);
       return !isWatching || isSlow || isPaused;
     });
+  // A node that has just got its network back can act at the same moment as another candidate.
+  const tookAt = (id: NodeId): Instant => cluster.nodes[id]?.tookAt(address) ?? 0;
+  const isSimultaneous = Math.abs(tookAt(from) - tookAt(to)) < TICK_MS;
+  const areApart = (moment: Moment): boolean =>
+    !moment.exchangeMessages(from, to) || !moment.areLinked(from, to, interfaceTo(address));
   const since = openedAt - STATED_MS.skew;
-  return at - openedAt < STATED_MS.service && history.lasted(0, since, isHindered);
+  const hasReturned = isSimultaneous && history.lasted(0, since - STATED_MS.recovery, areApart);
+  return at - openedAt < STATED_MS.service && (hasReturned || history.lasted(0, since, isHindered));
 }
 
 function hasMissedSharedLoss({ history, since, address }: Cut): boolean {

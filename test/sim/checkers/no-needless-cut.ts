@@ -14,7 +14,7 @@ const TOLERANCE_MS = 60;
 const PROBE_INTERVAL_MS = 300;
 /** A speaker can act on a state that is this old, because its watch is late or it was paused. */
 const REACTION_MS = 5_000;
-/** A fault that ended this long ago explains no cut, however old the connection is. */
+/** A fault that ended this long before a move doesn't explain it. */
 const AFTERMATH_MS = 10_000;
 
 type Condition = (moment: Moment) => boolean;
@@ -38,14 +38,9 @@ export class NoNeedlessCutChecker implements Checker {
   event(event: SimEvent, cluster: ClusterState): void {
     if (event.kind !== "cut") return;
     this.checks += 1;
-    const { history, now } = cluster;
+    const { history } = cluster;
     history.observe(cluster);
-    // Clients notice a move only when they can reach the new node, which can be much later.
-    const movedAt = cluster.leaders(event.address).has(event.to)
-      ? (cluster.nodes[event.to]?.tookAt(event.address) ?? now)
-      : now;
-    const since = Math.max(movedAt - AFTERMATH_MS, Math.min(event.openedAt, now - REACTION_MS));
-    const cut = { ...event, cluster, history, since };
+    const cut = { ...event, cluster, history, since: earliestCause(event, cluster) };
     const reasons = [
       isIneligible,
       isRegrouped,
@@ -59,6 +54,22 @@ export class NoNeedlessCutChecker implements Checker {
     const [from, to] = [nodeName(event.from), nodeName(event.to)];
     cluster.fail(this.invariant, `a connection to ${event.address} on ${from} is cut by ${to}`);
   }
+}
+
+/** What has ended before this time can't be the reason for the cut. */
+function earliestCause(
+  { address, to, openedAt }: Pick<Cut, "address" | "to" | "openedAt">,
+  cluster: ClusterState,
+): Instant {
+  const { history, nodes, now } = cluster;
+  // Clients notice a move only when they can reach the new node, which can be much later. And a
+  // leader can lose a VIP while nobody can serve it, long before another node takes it.
+  const movedAt = cluster.leaders(address).has(to) ? (nodes[to]?.tookAt(address) ?? now) : now;
+  const isVacant: Condition = (moment) =>
+    !nodes.some(({ id }) => moment.couldLead(id, cluster.gateway, address));
+  const vacantAt = history.spans(movedAt - REACTION_MS, isVacant).at(-1)?.from ?? movedAt;
+  const lostAt = Math.min(movedAt, vacantAt);
+  return Math.max(lostAt - AFTERMATH_MS, Math.min(openedAt, now - REACTION_MS));
 }
 
 function isIneligible({ history, since, from, address }: Cut): boolean {
