@@ -176,7 +176,6 @@ export class FailureDetector {
     const silentMs = now - (this.#receivedAt ?? now);
     if (!this.isReceiving(now) && silentMs >= this.#options.profile.outageMs) this.reconnected(now);
     this.#receivedAt = now;
-    this.#recovery.received(now);
   }
 
   /** Records that this node has got its network back, so that it recovers. */
@@ -282,7 +281,7 @@ export class FailureDetector {
   /** Sends the probes and retries that are due. Returns true if a new probe interval has begun. */
   timeout(now: Instant): boolean {
     const areAllAlive = this.#options.membership.all().every(({ state }) => state === "alive");
-    this.#recovery.update(areAllAlive, now);
+    this.#recovery.update(areAllAlive, this.isReceiving(now), now);
     for (const [node, probe] of this.#probes) {
       const member = this.#options.membership.get(node);
       if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);

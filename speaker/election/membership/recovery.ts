@@ -17,19 +17,20 @@ const MAX_RECOVERIES = 2;
 export class Recovery {
   /** The longest time of one recovery. */
   readonly #lengthMs: number;
+  /** The longest time of all recoveries of a network that flaps. */
+  readonly #limitMs: number;
   #beganAt: Instant | undefined;
   #endsAt: Instant | undefined;
   /** When this node last missed a member during the recovery. */
   #missedAt: Instant | undefined;
-  /** Whether a frame has arrived during the recovery. A link alone brings no member back. */
-  #hasReceived = false;
-  /** How long the recent recoveries have waited since their first frames, up to `#countedAt`. */
+  /** How long the recent recoveries have waited while frames arrived, up to `#countedAt`. */
   #waitedMs = 0;
   #countedAt: Instant = LONG_AGO;
 
   constructor({ probeIntervalMs }: Profile) {
     // A member whose port returns in time is heard up to one probe interval later.
     this.#lengthMs = RECOVERY_MS + probeIntervalMs;
+    this.#limitMs = MAX_RECOVERIES * this.#lengthMs;
   }
 
   /** When this node last got its network back. */
@@ -49,35 +50,27 @@ export class Recovery {
 
   /** Records that this node has got its network back. */
   begin(now: Instant): void {
-    const limitMs = MAX_RECOVERIES * this.#lengthMs;
-    this.#count(now);
-    if (!isWithin(limitMs, this.#beganAt, now)) this.#waitedMs = 0;
     this.#beganAt = now;
-    if (this.#waitedMs >= limitMs) return;
-    this.#endsAt = now + Math.min(this.#lengthMs, limitMs - this.#waitedMs);
+    if (this.#waitedMs >= this.#limitMs) return;
+    this.#endsAt = now + Math.min(this.#lengthMs, this.#limitMs - this.#waitedMs);
     this.#missedAt = now;
-    this.#hasReceived = false;
   }
 
-  /** Records that a frame has arrived from another host. */
-  received(now: Instant): void {
-    this.#count(now);
-    this.#hasReceived = true;
-  }
-
-  /** Records whether all members are alive, and ends the recovery if its time is over. */
-  update(areAllAlive: boolean, now: Instant): void {
-    this.#count(now);
+  /**
+   * Ends the recovery if its time is over. Call it at least once in each probe interval.
+   *
+   * @param isReceiving frames arrive. Otherwise, no member can return, so the time doesn't count
+   *   toward the limit.
+   */
+  update(areAllAlive: boolean, isReceiving: boolean, now: Instant): void {
+    if (this.#endsAt !== undefined && isReceiving) this.#waitedMs += now - this.#countedAt;
+    this.#countedAt = now;
+    const isStable = isReceiving && !isWithin(this.#limitMs, this.#beganAt, now);
+    if (areAllAlive || isStable) this.#waitedMs = 0;
     if (isDue(this.#endsAt, now)) {
       this.#endsAt = undefined;
       this.#missedAt = undefined;
     }
-    if (areAllAlive) this.#waitedMs = 0;
-    else if (this.#endsAt !== undefined) this.#missedAt = now;
-  }
-
-  #count(now: Instant): void {
-    if (this.#endsAt !== undefined && this.#hasReceived) this.#waitedMs += now - this.#countedAt;
-    this.#countedAt = now;
+    if (!areAllAlive && this.#endsAt !== undefined) this.#missedAt = now;
   }
 }

@@ -111,7 +111,7 @@ export const EXCEPTIONS: readonly Exception[] = [
       }),
   },
   {
-    event: "A client can't reach the leader, but the other speakers can, and see no lost link",
+    event: "A client can't reach the leader, but the other speakers can, and have no better link",
     bound: "As long as that lasts, and a minute more. The connection test reports it",
     metalLb: "The same, without a report",
     allowsOutage: (outage) => isUnnoticed(outage) || hasMissedAnnouncements(outage),

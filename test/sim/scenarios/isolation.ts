@@ -87,8 +87,9 @@ const staysQuiet: Scenario = {
       const fixture = new Fixture({ seed, nodes: 2, groups: 1, isSilent: true, elector });
       const { cluster } = fixture;
       faults.powerOffForGood(cluster, 1);
-      askEvery(fixture, gapMs, 60_000);
-      fixture.run(40_000);
+      askEvery(fixture, gapMs, 90_000);
+      // The recoveries end after about 15 frames, and their last announcements 30 s later.
+      fixture.run(70_000);
       const learn = mock.method(cluster.network.arp, "learn");
       fixture.run(20_000);
       assert.ok(learn.mock.callCount() <= 1, `${learn.mock.callCount()} gratuitous ARPs`);

@@ -118,6 +118,36 @@ const flappingSurvivor: Scenario = {
   },
 };
 
+const slowlyFlappingSurvivor: Scenario = {
+  name: "the last node takes over although its link is never up for more than 3 s",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    faults.powerOffForGood(fixture.cluster, 0);
+    for (let flap = 0; flap < 5; flap++) {
+      faults.breakPort(fixture.cluster, 1, { network: FIRST_INTERFACE, noCarrierMs: 4_000 });
+      if (flap < 2) fixture.run(7_000);
+      else fixture.expectServed(5_000, 1_950);
+    }
+  },
+};
+
+const earlyPort: Scenario = {
+  name: "no connection is cut if one port forwards twice for a moment while its switch boots",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 3, elector });
+    const { cluster } = fixture;
+    const { cuts } = cluster.counters;
+    const network = FIRST_INTERFACE;
+    for (const id of [1, 2]) faults.breakPort(cluster, id, { network, noCarrierMs: 10_600 });
+    for (let bounce = 0; bounce < 3; bounce++) {
+      faults.breakPort(cluster, 0, { network, noCarrierMs: 2_200 });
+      fixture.run(2_800);
+    }
+    fixture.expectServed(3_000);
+    assert.equal(cluster.counters.cuts, cuts);
+  },
+};
+
 const bouncingLinks = [2, 3].map((nodes): Scenario => ({
   name: `no connection is cut if the links of ${nodes} nodes bounce while their switch boots`,
   run(seed, elector) {
@@ -220,6 +250,8 @@ export const switchScenarios: readonly Scenario[] = [
   ...gatewayElsewhere,
   ...emptyCaches,
   flappingSurvivor,
+  slowlyFlappingSurvivor,
+  earlyPort,
   ...bouncingLinks,
   loop,
   ...floods,
