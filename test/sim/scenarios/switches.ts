@@ -62,6 +62,21 @@ const addressLost: Scenario = {
   },
 };
 
+const replacedUnnoticed: Scenario = {
+  name: "a leader without its own IP address draws no client back when it hears its successor",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    const { cluster } = fixture;
+    for (const node of cluster.nodes) node.setCarrier(true, cluster.now, SECOND.interface);
+    const fault = { network: FIRST_INTERFACE, blockedMs: 7_000, noAddressMs: FOREVER_MS };
+    faults.breakPort(cluster, fixture.anyLeader(), fault);
+    fixture.run(2_000);
+    const { cuts } = cluster.counters;
+    fixture.run(15_000);
+    assert.equal(cluster.counters.cuts, cuts);
+  },
+};
+
 const gatewayElsewhere = ["blocked", "link", "dhcp"].map((how): Scenario => ({
   name: `no VIP moves if the nodes hear a gateway elsewhere while their switch reboots (${how})`,
   seeds: [1],
@@ -247,6 +262,7 @@ export const switchScenarios: readonly Scenario[] = [
   withoutOwnSwitch,
   directCable,
   addressLost,
+  replacedUnnoticed,
   ...gatewayElsewhere,
   ...emptyCaches,
   flappingSurvivor,
