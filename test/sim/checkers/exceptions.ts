@@ -52,7 +52,7 @@ export interface Exception {
 export const EXCEPTIONS: readonly Exception[] = [
   {
     event: "A speaker starts, and no other one can tell it who leads",
-    bound: "Each VIP goes to its first node in rank, by way of another if that one starts late",
+    bound: "Each VIP moves to its first node in rank, and twice if that node starts late",
     metalLb: "Also moves each VIP to the first running node in rank",
     allowsCut: followsAmnesia,
   },
@@ -71,19 +71,19 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     event: "Two nodes take a VIP, for lack of the API server, a link, messages, or CPU time",
-    bound: "The connections of the first 6 s",
+    bound: "The connections that were opened within 6 s of the takeover",
     metalLb: "Both nodes answer while they disagree",
     allowsCut: isRace,
   },
   {
     event: "All nodes lose a network while one of their speakers is paused, starts, or is cut off",
-    bound: "The VIPs move as if only their leaders had lost it",
+    bound: "That speaker's node still looks connected, so the VIPs can move",
     metalLb: "Moves the VIPs of that speaker if it's away for long",
     allowsCut: hasMissedSharedLoss,
   },
   {
     event:
-      "A switch reboots, but most nodes share a hypervisor, or one of only two reaches a router",
+      "A switch reboots, but most nodes share a hypervisor, or one of two nodes reaches a router",
     bound: "The VIPs move once",
     metalLb: "Cuts as many connections with a shared hypervisor, and few with two nodes",
   },
