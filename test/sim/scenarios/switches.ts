@@ -69,7 +69,8 @@ const replacedUnnoticed: Scenario = {
     const { cluster } = fixture;
     for (const node of cluster.nodes) node.setCarrier(true, cluster.now, SECOND.interface);
     const fault = { network: FIRST_INTERFACE, blockedMs: 7_000, noAddressMs: FOREVER_MS };
-    faults.breakPort(cluster, fixture.anyLeader(), fault);
+    faults.breakPort(cluster, 0, fault);
+    cluster.network.arp.rewrittenMacs.set(1, "02:aa:bb:cc:dd:ee");
     fixture.run(2_000);
     const { cuts } = cluster.counters;
     fixture.run(15_000);
