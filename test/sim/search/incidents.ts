@@ -122,6 +122,8 @@ function changeRows(
   const undo = cluster.api.override(change, cluster.now);
   cluster.at(cluster.now + ms, (now) => {
     undo(now);
+    // The next node can follow within one tick, and the speakers act on the state in between.
+    cluster.at(now + 1, () => cluster.history.observe(cluster));
     end();
   });
 }
