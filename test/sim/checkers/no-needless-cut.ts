@@ -3,7 +3,7 @@
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import type { Checker, ClusterState } from "../cluster-state.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
-import type { Moment, NodeFacts } from "../history.ts";
+import type { Moment, NodeFacts, Span } from "../history.ts";
 import { type Cut, EXCEPTIONS } from "./exceptions.ts";
 import { compareConfiguration, interfaceKey, MATCH, ranksBefore } from "./priority.ts";
 import { STATED_MS } from "./stated-times.ts";
@@ -12,6 +12,8 @@ import { STATED_MS } from "./stated-times.ts";
 const TOLERANCE_MS = 60;
 /** A speaker's last answer can be one probe interval older than its failure. */
 const PROBE_INTERVAL_MS = 300;
+/** A node that works for less than this between two failures may not get a probe. */
+const RETRY_INTERVAL_MS = 100;
 /** A speaker can act on a state that is this old, because its watch is late or it was paused. */
 const REACTION_MS = 5_000;
 /** A fault that ended this long before a move doesn't explain it. */
@@ -119,7 +121,7 @@ function losesSplitBrain(cut: Cut): boolean {
 }
 
 function wasOutOfReach(cut: Cut, observer: NodeId): boolean {
-  const { history, since, from } = cut;
+  const { history, from } = cut;
   const isOnline = (moment: Moment, id: NodeId): boolean =>
     moment.node(id).hasIp && moment.receives(id);
   const observed = {
@@ -135,7 +137,7 @@ function wasOutOfReach(cut: Cut, observer: NodeId): boolean {
     return !kernelAnswers && isSpeakerSilent(moment);
   };
   if (hasLasted(cut, { ...observed, ms: STATED_MS.outage, hasFailed: isNodeSilent })) return true;
-  return history.spans(since, isSpeakerSilent).some((span) => {
+  return failuresOf(cut, isSpeakerSilent).some((span) => {
     const isUnannounced: Condition = (moment) =>
       moment.node(from).stopReason === undefined || !moment.canTalk(observer, from);
     const isAnnounced = !history.spans(span.from, isUnannounced).some((each) => {
@@ -237,9 +239,10 @@ function yieldsByRank(cut: Cut): boolean {
  * Whether a failure has lasted for its stated time, and there was an alternative then. After a loss
  * that all nodes share, no node counts as an alternative until the others have had time to recover.
  */
-function hasLasted({ history, since }: Cut, failure: Failure): boolean {
+function hasLasted(cut: Cut, failure: Failure): boolean {
+  const { history } = cut;
   const { ms, hasFailed, hasAlternative, isShared } = failure;
-  return history.spans(since, hasFailed).some(({ from, to }) => {
+  return failuresOf(cut, hasFailed).some(({ from, to }) => {
     const shared = history.spans(from, isShared).filter((span) => {
       return span.to - Math.max(span.from, from) >= STATED_MS.outage + TOLERANCE_MS;
     });
@@ -250,4 +253,15 @@ function hasLasted({ history, since }: Cut, failure: Failure): boolean {
       return time >= Math.max(span.from, from + ms - TOLERANCE_MS) && !isRecovering(time);
     });
   });
+}
+
+/** The spans of a failure that can explain the cut. A very short break doesn't end a span. */
+function failuresOf({ history, since }: Cut, hasFailed: Condition): Span[] {
+  const joined: { from: Instant; to: Instant }[] = [];
+  for (const span of history.spans(since, hasFailed)) {
+    const later = joined.at(-1);
+    if (later !== undefined && later.from - span.to <= RETRY_INTERVAL_MS) later.from = span.from;
+    else joined.push({ ...span });
+  }
+  return joined;
 }
