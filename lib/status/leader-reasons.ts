@@ -10,16 +10,9 @@ export function isMove(reason: string): boolean {
   return MOVES.includes(reason);
 }
 
-/** Why a VIP moved, and for how long it was interrupted. Undefined if it didn't move. */
-export function describeMove(
-  { reason, interruptionMs }: LeaderChange,
-  previous?: string,
-): string | undefined {
-  if (!isMove(reason)) return undefined;
-  const cause = describeLeaderReason(reason, previous);
-  if (interruptionMs === undefined) return cause;
-  const seconds = (interruptionMs / 1000).toFixed(1);
-  return `${cause} The VIP had no leader for up to ${seconds} seconds.`;
+/** A sentence that says why a VIP moved. Undefined if it didn't move. */
+export function describeMove({ reason }: LeaderChange, previous?: string): string | undefined {
+  return isMove(reason) ? describeLeaderReason(reason, previous) : undefined;
 }
 
 /**

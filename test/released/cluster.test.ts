@@ -21,7 +21,7 @@ test("the plugin shows what has happened", async () => {
         service: "default/web",
         state: "reachable",
         layer2: { node: "node2" },
-        history: [{ from: "node3", to: "node2", interruptionMs: 900 }],
+        history: [{ from: "node3", to: "node2", reason: "LeaderDead" }],
       },
     ],
     pools: [{ ipv4: { used: 1, free: 9 } }, { ipv4: { used: 1, free: 255 } }],

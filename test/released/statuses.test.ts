@@ -115,9 +115,7 @@ test("reads a SpeakerStatus of 0.1.0", () => {
     poolWarnings: [{ pool: "main", reason: "GatewayInPool", address }],
     draining: [{ address, formerLeader: "node2" }],
     firewallProblems: [{ feature: "answerPing", reason: "NftablesFailed", detail: "An error" }],
-    moves: [
-      { at: since, from: "node2", reason: "LeaderDead", interruptionMs: 1100, services: [service] },
-    ],
+    moves: [{ at: since, from: "node2", reason: "LeaderDead", services: [service] }],
   };
   expect(speakerStatusOf(sample("speakerstatus"))).toEqual(expected);
 });

@@ -6,7 +6,7 @@ import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
 import { describeProblem, incidentForHeadline, summaryOf, type Tone } from "../model/summary.ts";
 import { Icon } from "./icons.tsx";
-import { formatDuration, Time, useNow } from "./layout.tsx";
+import { Time, useNow } from "./layout.tsx";
 
 interface TopBarProps {
   readonly cluster: string;
@@ -88,13 +88,10 @@ function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
     const [worst] = report.problems;
     return <>{worst === undefined ? describeSize(report) : describeProblem(worst)}</>;
   }
-  const { at, message, interruptionMs } = incident;
+  const { at, message } = incident;
   return (
     <>
-      <Time at={at} /> {message}{" "}
-      {interruptionMs !== undefined && (
-        <b>The VIPs moved within {formatDuration(interruptionMs)}.</b>
-      )}
+      <Time at={at} /> {message}
     </>
   );
 }

@@ -107,8 +107,3 @@ export function useNow(): number {
 export function formatCount(count: number): string {
   return count.toLocaleString("en");
 }
-
-/** Formats a duration, such as "250 ms" or "1.2 s". */
-export function formatDuration(ms: number): string {
-  return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
-}

@@ -1,7 +1,7 @@
 /** Failovers and handovers: the last hour at a glance, and a line for each. */
 import type { JSX } from "preact";
 import type { Incident } from "../model/incidents.ts";
-import { Card, formatDuration, Link, Time, useShowMore, useNow } from "./layout.tsx";
+import { Card, Link, Time, useShowMore, useNow } from "./layout.tsx";
 
 const HOUR_MS = 3_600_000;
 
@@ -48,18 +48,13 @@ function LastHour({ incidents }: { readonly incidents: readonly Incident[] }): J
 }
 
 function Entry({ incident }: { readonly incident: Incident }): JSX.Element {
-  const { at, isFailover, message, interruptionMs } = incident;
+  const { at, isFailover, message } = incident;
   const [moves, more] = useShowMore(incident.moves, 8);
   return (
     <li>
       <details class={`incident ${isFailover ? "error" : "planned"}`}>
         <summary>
           <strong class="state">{isFailover ? "Failover" : "Handover"}</strong>
-          {interruptionMs !== undefined && (
-            <span class="tag" title="Longest time in which no node answered ARP or NDP">
-              {formatDuration(interruptionMs)}
-            </span>
-          )}
           <Time at={at} />
           <p>{message}</p>
         </summary>

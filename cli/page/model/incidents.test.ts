@@ -14,17 +14,12 @@ function move(second: number, name: string, rest: Partial<TimelineEntry> = {}): 
   };
 }
 
-test("makes one incident of a node's failure, with the longest interruption", () => {
-  const timeline = [
-    move(11, "a", { interruptionMs: 900 }),
-    move(10, "b", { interruptionMs: 1_200, to: "node3" }),
-    move(10, "c"),
-  ];
+test("makes one incident of a node's failure", () => {
+  const timeline = [move(11, "a"), move(10, "b", { to: "node3" }), move(10, "c")];
   expect(incidentsOf(timeline)).toMatchObject([
     {
       isFailover: true,
       message: "3 Services failed over from node1 to node2 and node3.",
-      interruptionMs: 1_200,
     },
   ]);
 });

@@ -12,8 +12,6 @@ export interface Incident {
   readonly from: string | undefined;
   /** What happened, as a sentence. */
   readonly message: string;
-  /** The longest interruption of its moves. Absent if none was measured. */
-  readonly interruptionMs?: number;
   readonly moves: readonly Pick<TimelineEntry, "service" | "to">[];
 }
 
@@ -57,14 +55,12 @@ function splitAtPauses(moves: readonly TimelineEntry[]): Burst[] {
 
 function incidentOf(moves: Burst): Incident {
   const [{ at, from, reason }] = moves;
-  const interruptions = moves.flatMap(({ interruptionMs }) => interruptionMs ?? []);
   return {
     at,
     from,
     isFailover: reason === FAILOVER,
     message: describe(moves),
     moves: moves.map(({ service, to }) => ({ service, to })),
-    ...(interruptions.length === 0 ? {} : { interruptionMs: Math.max(...interruptions) }),
   };
 }
 

@@ -19,7 +19,7 @@ function servicesWith(byNode: Record<string, ServiceMoves[]>): readonly ServiceR
 }
 
 test("tells which node took an address from which one, and why, the newest first", () => {
-  const failover = { at: SINCE, from: "node2", reason: "LeaderDead", interruptionMs: 1_300 };
+  const failover = { at: SINCE, from: "node2", reason: "LeaderDead" };
   const services = servicesWith({
     node1: [{ ...failover, services: WEB }],
     node2: [{ at: SINCE, from: "node3", reason: "HandedOver", services: WEB }],
@@ -28,8 +28,7 @@ test("tells which node took an address from which one, and why, the newest first
   const timeline = timelineOf(services);
   expect(timeline.map((entry) => `${entry.service}: ${entry.message}`)).toEqual([
     "default/api: node1 became the leader.",
-    "default/web: Failed over from node2 to node1. " +
-      "The VIP had no leader for up to 1.3 seconds.",
+    "default/web: Failed over from node2 to node1.",
     "default/web: Handed over from node3 to node2.",
     "default/web: Moved from node1 to node3.",
   ]);

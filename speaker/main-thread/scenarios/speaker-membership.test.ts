@@ -274,11 +274,11 @@ describe("Speaker and the other speakers", () => {
     await clock.advance(5_000);
     const services = moving.map((address) => `default/s${addresses.indexOf(address)}`);
     expect(reported()).toMatchObject({
-      moves: [{ from: "node2", reason: "LeaderDead", interruptionMs: 1_300, services }],
+      moves: [{ from: "node2", reason: "LeaderDead", services }],
     });
     expect(writes() - before).toBe(2);
     expect(api.peekAll(events).map(({ message }) => message)).toContainEqual(
-      expect.stringMatching(/Failed over from another node\. .* up to 1\.3 seconds/),
+      expect.stringMatching(/Failed over from another node\.$/),
     );
   });
 

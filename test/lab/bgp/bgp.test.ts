@@ -430,9 +430,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));
           await expectText(
-            new RegExp(
-              `Failed over from ${leader} to node\\d\\. The VIP had no leader for up to \\d`,
-            ),
+            new RegExp(`Failed over from ${leader} to node\\d\\.`),
             "the move on the page",
           );
           await expectText(

@@ -106,7 +106,7 @@ describeOnLab(
           const { stdout } = await lab().herald(["explain", first.name, "--output=json"]);
           const failover = { from: first.node, to: next, reason: "LeaderDead" };
           expect((JSON.parse(stdout) as PluginOutput).history).toContainEqual(
-            expect.objectContaining({ ...failover, interruptionMs: expect.any(Number) }),
+            expect.objectContaining(failover),
           );
         },
         { ...WITHIN, what: "the failover in the history" },

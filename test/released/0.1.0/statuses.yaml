@@ -56,7 +56,6 @@ speakerstatus:
     - at: "2026-01-01T00:00:00Z"
       from: node2
       reason: LeaderDead
-      interruptionMs: 1100
       services: [default/web]
 configurationstate:
   result: Invalid
