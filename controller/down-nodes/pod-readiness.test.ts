@@ -170,7 +170,7 @@ describe("a pod", () => {
     ["the other endpoint has no conditions, which means ready", endpoint("b1", { conditions: {} })],
     ["its own endpoint has no conditions", endpoint("a1", { conditions: {} })],
     ["the VIP of its Local Service has moved", LOCAL, announced()],
-    ["routers reach the other pod of its Local Service", LOCAL, announced(["router"])],
+    ["its Service has BGP routes and the policy Cluster", announced(["router"])],
     ["the VIP has moved to a pod in another slice", secondSlice("b1"), LOCAL, announced()],
     ["the CRD ServiceBGPStatus is missing", fails("list", "servicebgpstatuses", 404)],
     ["the first write has a conflict", fails("patch", "pods", 409, 1)],
@@ -186,6 +186,12 @@ describe("a pod", () => {
     const cluster = await outageAfter(...steps);
     expect([await cluster.markedNotReady(), cluster.events]).toEqual([["a1"], ["a1"]]);
     expect(conditionsInSlice(cluster)).toEqual({ ready: false, serving: false });
+  });
+
+  test("stays ready if its Local Service has BGP routes, and the log says why", async () => {
+    const cluster = await outageAfter(LOCAL, announced(["router"]));
+    expect(await cluster.markedNotReady()).toEqual([]);
+    expect(cluster.warnings).toEqual([expect.stringMatching(/BGP routes [^;]*: default\/web$/)]);
   });
 
   test.each<[string, ...Step[]]>([

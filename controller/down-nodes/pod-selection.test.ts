@@ -111,21 +111,29 @@ describe("the pods to mark as not ready when node a is down", () => {
 
   test.each([
     ["the VIP has moved to the other pod's node", { layer2: "b" }, ["1"]],
-    ["the other pod's node announces it over BGP", { bgp: "ab" }, ["1"]],
+    ["the other pod's node announces it over BGP", { bgp: "ab" }, []],
+    ["the VIP has moved, and also has BGP routes", { layer2: "b", bgp: "ab" }, []],
     ["the VIP hasn't moved", { layer2: "a" }, []],
     ["only routers reach the other pod's node", { layer2: "a", bgp: "b" }, []],
     ["routers don't reach the other pod's node", { layer2: "b", bgp: "a" }, []],
-    ["a node without a ready pod announces it", { bgp: "c" }, []],
+    ["a node without a ready pod announces it", { layer2: "c" }, []],
     ["Herald doesn't announce it", {}, []],
   ])("with externalTrafficPolicy: Local, if %s", (_, nodes, expected) => {
     const announcers = Object.entries(nodes).flatMap(([protocol, names]) =>
       Array.from(names, (node) => ({ service: "default/web", node, protocol }) as Announcer),
     );
-    announcers.push({ service: "default/other", node: "b", protocol: "layer2" });
+    announcers.push({ service: "default/other", node: "b", protocol: "bgp" });
     const spec = { externalTrafficPolicy: "Local" } as const;
     expect(markedNotReady([slice("web", "1@a", "2@b", "3@c!")], { spec, announcers })).toEqual(
       expected,
     );
+  });
+
+  test("exclude those that a Local Service with BGP shares with another Service", () => {
+    const slices = [slice("web", "1@a", "3@b"), slice("other", "1@a", "2@a", "3@b")];
+    const announcers = [{ service: "default/web", node: "b", protocol: "bgp" }] as const;
+    const spec = { externalTrafficPolicy: "Local" } as const;
+    expect(markedNotReady(slices, { spec, announcers })).toEqual(["2"]);
   });
 
   test("never leave the Service without a ready endpoint", () => {

@@ -51,12 +51,14 @@ export interface Selection {
   readonly withoutReadyPodElsewhere: readonly string[];
   /** The Services that have ready pods on the node, and bind each client to one pod. */
   readonly stateful: readonly string[];
+  /** The Services that have ready pods on the node, the policy Local, and a BGP route. */
+  readonly localOverBgp: readonly string[];
 }
 
 /**
  * Sorts the endpoints on `node` by whether their pods may be marked as not ready. The node may only
- * be paused, so a pod is exempt if any of its Services keeps state for a client, or would have no
- * ready pod left.
+ * be paused, so a pod is exempt if any of its Services keeps state for a client, would have no
+ * ready pod left, or would lose a BGP route.
  */
 export function selectPodsToMarkNotReady(node: string, input: SelectionInput): Selection {
   const slicesByService = Map.groupBy(input.slices, serviceKeyOfSlice);
@@ -65,27 +67,27 @@ export function selectPodsToMarkNotReady(node: string, input: SelectionInput): S
   const indispensable = new Set<string>();
   const withoutReadyPodElsewhere = new Set<string>();
   const stateful = new Set<string>();
+  const localOverBgp = new Set<string>();
   for (const service of input.services) {
     const key = keyOf(service);
     const slices = slicesByService.get(key) ?? [];
-    const paths = pathsOf(service, announcersByService.get(key) ?? []);
-    const portsElsewhere = paths.map((isReached) => {
-      const isElsewhere = ({ nodeName = "" }: Endpoint): boolean =>
-        isReached(nodeName) && !input.nodesNotUp.has(nodeName);
-      const serving = slices.filter((slice) => endpointsOf(slice, true).some(isElsewhere));
-      return new Set(serving.flatMap(portsOf));
-    });
+    const announcers = announcersByService.get(key) ?? [];
+    const losesRoute = isLocalOverBgp(service, announcers);
+    const isElsewhere = ({ nodeName = "" }: Endpoint): boolean =>
+      reachesPodsOn(nodeName, service, announcers) && !input.nodesNotUp.has(nodeName);
+    const serving = slices.filter((slice) => endpointsOf(slice, true).some(isElsewhere));
+    const portsElsewhere = new Set(serving.flatMap(portsOf));
     for (const slice of slices) {
       const ready = podsOf(slice, node, true);
       const pods = [...ready, ...podsOf(slice, node, false)].map(keyOfPod);
       if (isBalanced(service)) for (const pod of pods) wanted.add(pod);
-      const ports = portsOf(slice);
-      const isReplaceable = portsElsewhere.every((each) => ports.every((port) => each.has(port)));
+      const isReplaceable = portsOf(slice).every((port) => portsElsewhere.has(port));
       const isStateful = keepsState(service, slice);
-      if (isReplaceable && !isStateful) continue;
+      if (isReplaceable && !isStateful && !losesRoute) continue;
       for (const pod of pods) indispensable.add(pod);
       if (ready.length === 0) continue;
       if (isStateful) stateful.add(key);
+      else if (losesRoute) localOverBgp.add(key);
       else if (isBalanced(service)) withoutReadyPodElsewhere.add(key);
     }
   }
@@ -98,6 +100,7 @@ export function selectPodsToMarkNotReady(node: string, input: SelectionInput): S
     exempt: all.filter((pod) => !allowedKeys.has(keyOfPod(pod))),
     withoutReadyPodElsewhere: [...withoutReadyPodElsewhere],
     stateful: [...stateful],
+    localOverBgp: [...localOverBgp],
   };
 }
 
@@ -120,21 +123,24 @@ function isBalanced({ spec }: Service): boolean {
 }
 
 /**
- * One function for each way in which traffic enters the Service. Each says whether that traffic
- * reaches the pods of a given node. With a traffic policy Local, traffic stays on the node at which
- * it arrives. Only a VIP's traffic can move to another node, and only the nodes that announce the
- * VIP now are known to get it.
+ * Whether a node has a BGP route for the Service only while its own pod is ready. A node that
+ * returns from a pause would see the mark before the controller takes it back, and withdraw its
+ * route for a moment. The router then rehashes, which also cuts connections through other nodes.
  */
-function pathsOf(
-  { spec }: Service,
-  announcers: readonly Announcer[],
-): ((node: string) => boolean)[] {
-  if (spec.internalTrafficPolicy === "Local") return [() => false];
-  if (spec.externalTrafficPolicy !== "Local") return [() => true];
-  if (announcers.length === 0) return [() => false];
-  return [...Map.groupBy(announcers, ({ protocol }) => protocol).values()].map(
-    (ofProtocol) => (node) => ofProtocol.some((announcer) => announcer.node === node),
-  );
+function isLocalOverBgp({ spec }: Service, announcers: readonly Announcer[]): boolean {
+  const hasRoute = announcers.some(({ protocol }) => protocol === "bgp");
+  return hasRoute && spec.externalTrafficPolicy === "Local";
+}
+
+/**
+ * Whether the pods on `node` can take over the Service's traffic. With a traffic policy Local,
+ * traffic stays on the node at which it arrives. Only a VIP's traffic can move to another node, and
+ * only the nodes that announce the VIP now are known to get it.
+ */
+function reachesPodsOn(node: string, { spec }: Service, announcers: readonly Announcer[]): boolean {
+  if (spec.internalTrafficPolicy === "Local") return false;
+  if (spec.externalTrafficPolicy !== "Local") return true;
+  return announcers.some((announcer) => announcer.node === node);
 }
 
 /**
