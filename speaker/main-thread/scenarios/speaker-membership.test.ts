@@ -395,6 +395,19 @@ describe("Speaker and the other speakers", () => {
     expect(await failuresAt("node1")).toEqual([]);
   });
 
+  test("counts the death of a deleted Node, but doesn't name it as failed", async () => {
+    const { api, clock, threads } = await started();
+    api.remove(nodes, { name: "node3" });
+    await clock.advance(1_000);
+    const thread = threads.get("node1");
+    thread?.tell({ kind: "nodeDown", node: "node3", silentForMs: 900, isObserved: true });
+    thread?.tell({ kind: "member", node: "node3", state: "down", before: "alive" });
+    expect(await metricLines("node1", "herald_node_failure_age_seconds")).toEqual([]);
+    expect(await metricLines("node1", "herald_node_deaths_total ")).toEqual([
+      "herald_node_deaths_total 1",
+    ]);
+  });
+
   test("hands its VIPs over if it stops while its pod stays, as in a shutdown", async () => {
     const { clock, speakers } = await started();
     void speakers.get("node1")?.stop();

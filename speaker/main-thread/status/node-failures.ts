@@ -16,6 +16,7 @@ export interface NodeFailuresOptions {
   readonly registry: Registry;
   /** Name of this node. */
   readonly node: string;
+  /** Whether the Node is cordoned. A deleted Node counts as cordoned. */
   readonly isCordoned: (node: string) => boolean;
 }
 
@@ -33,7 +34,7 @@ export class NodeFailures {
       name: "herald_node_failure_age_seconds",
       help:
         "Time since this speaker declared a node down, for up to an hour. " +
-        "Cordoned nodes don't count.",
+        "Cordoned and deleted nodes don't count.",
       labelNames: ["node", "reporter"],
       registers: [options.registry],
       collect: () => {
