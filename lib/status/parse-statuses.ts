@@ -31,6 +31,8 @@ export interface LeaderStatus {
 export interface ConnectionTestStatus {
   /** Name of the node that ran the test. */
   readonly from: string;
+  /** That node isn't in the subnet of the address, so a firewall can be in the test's path. */
+  readonly isFromOtherSubnet: boolean;
   /** The result in one word, such as "Connected". */
   readonly result: string;
   /** The address that has failed, if the Service has two. */
@@ -109,6 +111,7 @@ function connectionTestStatus(
   const { attempts, connected, refused } = fieldsOf(test["connections"]);
   return {
     from: textOf(from),
+    isFromOtherSubnet: test["isFromOtherSubnet"] === true,
     result: textOf(result),
     address: optionalTextOf(test["address"]),
     mac: optionalTextOf(mac),

@@ -103,6 +103,11 @@ spec:
                     from:
                       description: Name of the node that tested the Service.
                       type: string
+                    isFromOtherSubnet:
+                      description: >-
+                        That node isn't in the subnet of the Service's IP, so a firewall can affect
+                        the result.
+                      type: boolean
                     result:
                       description: >-
                         Machine-readable result. "Connected" means that the connections worked, and

@@ -100,6 +100,8 @@ export interface TestOutcome {
    * connections to that host. Undefined if no host has answered ARP or NDP.
    */
   readonly connections?: ConnectionCounts;
+  /** The testing node isn't in the address's subnet, so a firewall can be in the test's path. */
+  readonly isFromOtherSubnet?: true;
 }
 
 /** An input of a running test: an Ethernet frame has arrived, or time has passed. */

@@ -12,7 +12,7 @@ import { AddressTable } from "../../../lib/placement/address-table.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../../lib/runtime/random-fake.ts";
-import { infoOf } from "../../election/context-fake.ts";
+import { infoOf, linkOf } from "../../election/context-fake.ts";
 import { answerArp } from "../../layer2/responder.ts";
 import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
@@ -183,6 +183,17 @@ class TesterFixture {
     }
   }
 
+  /** Gives these nodes an address in the VIP's subnet, and all others one in another subnet. */
+  putInSubnet(...inside: string[]): void {
+    for (const [index, node] of NODES.entries()) {
+      const interfaces = [linkOf("b", inside.includes(node) ? "10.0.0.2" : "192.0.2.2")];
+      this.testers[index]?.onThreadMessage({ kind: "interfaces", interfaces });
+      for (const other of this.testers.toSpliced(index, 1)) {
+        other.onThreadMessage({ kind: "memberInfo", node, info: infoOf("b", interfaces) });
+      }
+    }
+  }
+
   get patches(): number {
     return this.client.calls.filter(({ verb }) => verb === "patch").length;
   }
@@ -200,6 +211,26 @@ test("one speaker tests the Service, and confirms a failure", async () => {
   expect(fixture.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
     test: { from: fixture.tests[0], result: "NoHost" },
   });
+});
+
+test.each(NODES.slice(1))("%s tests if it's the only backup in the VIP's subnet", async (node) => {
+  const fixture = new TesterFixture();
+  fixture.putInSubnet("node1", node);
+  await fixture.pass(8_000);
+  expect(new Set(fixture.tests)).toEqual(new Set([node]));
+});
+
+test("a result says whether its test came from another subnet", async () => {
+  const fixture = new TesterFixture();
+  const status = (): unknown => fixture.client.peekAll(serviceL2Statuses)[0]?.status;
+  fixture.putInSubnet("node1");
+  await fixture.pass(8_000);
+  expect(status()).toHaveProperty("test.isFromOtherSubnet", true);
+
+  fixture.putInSubnet("node1", "node2");
+  await fixture.pass(90_000);
+  expect(status()).toHaveProperty("test.from", "node2");
+  expect(status()).not.toHaveProperty("test.isFromOtherSubnet");
 });
 
 test.each(NODES.slice(1))(

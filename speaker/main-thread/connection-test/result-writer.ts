@@ -19,7 +19,15 @@ import type { TesterView, LeaderStatus } from "./tester-view.ts";
  */
 const TESTS_TO_REPLACE_FAILURE = 3;
 /** The fields of `status.test` that only some results have. */
-const OPTIONAL = ["address", "mac", "node", "closedPorts", "skippedPorts", "connections"] as const;
+const OPTIONAL = [
+  "address",
+  "mac",
+  "node",
+  "closedPorts",
+  "skippedPorts",
+  "connections",
+  "isFromOtherSubnet",
+] as const;
 const PORT_FIELDS = ["ports", "closedPorts", "skippedPorts"] as const;
 
 /** Keeps the latest result of each Service until it's written, and retries with a backoff. */

@@ -89,7 +89,9 @@ export async function runTest(
         const socket = isArpFrame(frame) ? neighbors : tcp;
         socket.send(frame);
       }
-      if (test.outcome !== undefined) return test.outcome;
+      if (test.outcome !== undefined) {
+        return router === undefined ? test.outcome : { ...test.outcome, isFromOtherSubnet: true };
+      }
       if (test.hasAnswer) pollMs = POLL_MS.longest;
       else if (frames.length > 0) pollMs = POLL_MS.first;
       await sleep(clock, Math.min(pollMs, Math.ceil((test.nextTimeout() ?? 0) - clock.now())));

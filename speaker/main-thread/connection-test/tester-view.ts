@@ -7,6 +7,8 @@ import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { rank } from "../../../lib/placement/rank.ts";
 import { leaderAmong } from "../../../lib/status/leader.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
+import type { MemberInfo } from "../../election/messages/message.ts";
+import { describeInterfaces, interfacesAs, isInSubnet } from "../../election/vip/interfaces.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { serviceOf } from "../status/writers/leader-statuses.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
@@ -39,8 +41,8 @@ export class TesterView {
   readonly #down = new Set<string>();
   /** The other nodes whose speakers have lost the API server, and so can't write a result. */
   readonly #unsynced = new Set<string>();
-  /** The MAC addresses of the other nodes that aren't down. */
-  readonly #macs = new Map<string, readonly string[]>();
+  /** The interfaces and MAC addresses that the other nodes have last published. */
+  readonly #infos = new Map<string, MemberInfo>();
   readonly #options: ConnectionTesterOptions;
 
   constructor(options: ConnectionTesterOptions) {
@@ -52,18 +54,18 @@ export class TesterView {
     if (message.kind === "started" || message.kind === "interfaces") {
       this.interfaces = message.interfaces;
     } else if (message.kind === "memberInfo") {
-      this.#macs.set(message.node, message.info.macs);
+      this.#infos.set(message.node, message.info);
       setIncluded(this.#unsynced, message.node, !message.info.isSynced);
     } else if (message.kind === "member") {
-      if (message.state === "down") this.#macs.delete(message.node);
       setIncluded(this.#down, message.node, message.state === "down");
       setIncluded(this.alive, message.node, message.state === "alive");
     }
   }
 
-  /** The other node that has this MAC address, if there is one. */
+  /** The other node that has this MAC address and isn't down, if there is one. */
   nodeWithMac(mac: string): string | undefined {
-    return this.#macs.entries().find(([, macs]) => macs.includes(mac))?.[0];
+    const up = this.#infos.entries().filter(([node]) => !this.#down.has(node));
+    return up.find(([, { macs }]) => macs.includes(mac))?.[0];
   }
 
   /**
@@ -89,7 +91,8 @@ export class TesterView {
 
   /**
    * Whether this speaker tests the Service. All speakers rank the live speakers other than the
-   * leader by the same hash, so they agree on the tester without exchanging messages.
+   * leader by the same hash, so they agree on the tester without exchanging messages. Nodes in the
+   * subnets of the VIPs come first, because no firewall on a router affects their test.
    */
   isTester(service: string, { node: leader = "", test }: LeaderStatus): boolean {
     const { node: self } = this.#options;
@@ -100,7 +103,14 @@ export class TesterView {
     // can't write one.
     const others = test === undefined ? this.alive.difference(this.#unsynced) : this.alive;
     const nodes = [self, ...others].filter((node) => node !== leader);
-    const candidates = nodes.map((node) => ({ node, score: 0 }));
+    const vips = this.#options.table.announcementOf(service)?.addresses ?? [];
+    const own = describeInterfaces(this.interfaces);
+    const candidates = nodes.map((node) => {
+      // A node that has published nothing yet counts as having the same subnets as this one.
+      const interfaces = interfacesAs("backup", (this.#infos.get(node) ?? own).interfaces);
+      const onLink = vips.filter((vip) => interfaces.some((each) => isInSubnet(each, vip)));
+      return { node, score: onLink.length };
+    });
     return rank(service, candidates)[0] === self;
   }
 }
