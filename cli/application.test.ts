@@ -241,6 +241,19 @@ describe("kubectl herald doctor", () => {
     expect((await herald("doctor", { pods: spread })).out).not.toContain("ADVICE");
   });
 
+  test("points to the speakers' DaemonSet only if there is one", async () => {
+    const cluster = { pods: [pod("controller", "node1")], services: [], l2Statuses: [] };
+    const { code, out } = await herald("doctor", cluster);
+    expect([code, out]).toEqual([0, expect.stringMatching(/^WARNING .*NoSpeaker\n.*installed/)]);
+    expect(out).not.toMatch(/daemonset/i);
+
+    const client = new FakeKubeClient();
+    client.put(daemonSets, { metadata: pod("speaker", "node1").metadata });
+    expect((await herald("doctor", cluster, { client })).out).toMatch(
+      /^ERROR .*NoSpeaker\n.*kubectl describe daemonsets/s,
+    );
+  });
+
   test.each([
     ["k3s", "web", /^ERROR .*: ServiceLBRuns\n.* also handles default\/web\..*k3s\/config.yaml/s],
     ["rke2", "web", /^ERROR .*: ServiceLBRuns\n.*enable-servicelb/s],

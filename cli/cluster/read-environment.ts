@@ -111,6 +111,9 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
   const admission = marksPods(snapshot)
     ? await allowed("the controller's admission policy", readAdmission(client))
     : undefined;
+  const lacksSpeakers =
+    heraldPodsOf(snapshot.pods, "speaker").length === 0 &&
+    (await allowed("whether speakers are installed", lacksSpeakerDaemonSet(client, snapshot)));
   const kubeProxy = proxy?.data?.["config.conf"];
   return {
     environment: {
@@ -120,6 +123,7 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
       systemDaemonSets: system?.items ?? [],
       webhookConfigurations: webhooks?.items ?? [],
       lacksSpeakerStatusCrd,
+      lacksSpeakers,
       admission,
       pools: snapshot.pools,
       networks: { nodes: snapshot.nodes, serviceCidrs: cidrs?.items ?? [] },
@@ -129,6 +133,15 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
     checked: checked.filter((what) => what !== KUBE_PROXY || kubeProxy !== undefined).sort(),
     forbidden: forbidden.sort(),
   };
+}
+
+async function lacksSpeakerDaemonSet(
+  client: KubeClient,
+  { namespace }: Snapshot,
+): Promise<boolean> {
+  const labelSelector = "app.kubernetes.io/component=speaker";
+  const { items } = await client.list(daemonSets, { namespace, labelSelector });
+  return items.length === 0;
 }
 
 function marksPods({ pods }: Snapshot): boolean {

@@ -18,6 +18,8 @@ export interface Environment {
   readonly systemDaemonSets: readonly KubeObject[];
   readonly webhookConfigurations: readonly ValidatingWebhookConfiguration[];
   readonly lacksSpeakerStatusCrd: boolean;
+  /** The speakers have neither pods nor a DaemonSet. Undefined if the user may not find out. */
+  readonly lacksSpeakers?: boolean | undefined;
   /**
    * The ValidatingAdmissionPolicies and their bindings. Undefined if no controller is set to mark
    * the pods of failed nodes as not ready, or if the user may not read these objects.
