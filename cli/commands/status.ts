@@ -175,7 +175,7 @@ function sessionTable({ sessions, at }: ClusterReport): Block {
     toned(state === "Established" ? "good" : "error", state),
     timeSince(since, at),
     bfd,
-    String(prefixesSent),
+    state === "Unknown" ? "" : String(prefixesSent),
   ]);
   return table(["BGP SESSION", "PEER", "STATE", "SINCE", "BFD", "PREFIXES"], rows);
 }

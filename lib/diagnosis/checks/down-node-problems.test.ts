@@ -31,6 +31,13 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
     });
   });
 
+  test("has no age and no routes in its BGP sessions, whose state is unknown", () => {
+    const stale = session("node2", "Established");
+    Object.assign(Object(stale.status), { since: "2026-01-01T00:00:00Z", prefixesSent: 2 });
+    const { sessions } = explainCluster(snapshotWith({ speakerStatuses, bgpSessions: [stale] }));
+    expect(sessions).toMatchObject([{ state: "Unknown", since: "", prefixesSent: 0 }]);
+  });
+
   test("explains why pods stay ready if most nodes are down", () => {
     const most = [reportsDown("node1", "node2", "node3")];
     const [problem] = explainCluster(snapshotWith({ speakerStatuses: most })).problems;

@@ -78,6 +78,8 @@ export interface ClusterView {
 
 const UNKNOWN_SESSION = {
   state: "Unknown",
+  since: undefined,
+  prefixesSent: 0,
   nextHops: {},
   bfd: "Unknown",
   reason: undefined,
