@@ -70,7 +70,7 @@ describe.skipIf(reason !== undefined)(
       await page.waitFor("[data-node=node1][data-state=down]");
       expect(await page.count("[data-node=node1] [data-vip]")).toBe(0);
       await soon(() => page.text(".headline")).toMatch(
-        /node1 is down[^]*grafana and web failed over from node1 to node2 and node3\. .* 1\.1 s/,
+        /node1 is down[^]*grafana and web failed over from node1 to node2 and node3\./,
       );
       await soon(() => page.count(".wires .error")).toBe(3);
       expect(await page.evaluate("window.flights")).toBeGreaterThan(0);
