@@ -1,14 +1,13 @@
 /**
  * Marks the interface that has the node's address, and the secondary interfaces, which are in the
- * same subnet as another one.
+ * same subnet as another one. Link-local subnets don't count.
  *
  * Reverse path filtering (`rp_filter`) can drop a packet that arrives on one interface while the
  * route to its sender uses another. So a VIP that is meant for all interfaces is announced on one
  * interface per subnet: the one with the node's address, or else the one with the lowest index.
  */
 
-import { isLinkLocal } from "../wire/ipv6-multicast.ts";
-import { ownAddressFor, type Subnet, subnetsOf } from "./neighbor-frames.ts";
+import { hasLinkScope, ownAddressFor, type Subnet, subnetsOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
 
 /** Sets `isNodeInterface` and `isSecondary`, based on the addresses of the interfaces. */
@@ -36,7 +35,7 @@ function secondaryAmong(interfaces: readonly NetworkInterface[]): Set<number> {
     .filter(({ usable, isHostOnly }) => usable && isHostOnly !== true)
     .toSorted(nodeInterfaceFirst);
   for (const { index, addresses = [] } of preferredFirst) {
-    const subnets = subnetsOf(addresses).filter(({ own }) => !isLinkLocal(own));
+    const subnets = subnetsOf(addresses).filter(({ own }) => !hasLinkScope(own));
     if (subnets.some(({ own }) => ownAddressFor(taken, own) !== undefined)) secondary.add(index);
     else taken.push(...subnets);
   }

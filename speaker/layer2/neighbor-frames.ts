@@ -42,6 +42,18 @@ const UNSPECIFIED: IpAddress = { family: "IPv4", value: 0n };
 const ARP_OPERATION_LOW_BYTE = 21;
 const ICMP_TYPE_OFFSET = 54;
 const NEIGHBOR_ADVERTISEMENT = 136;
+/** The first 16 bits of an IPv4 link-local address. */
+const IPV4_LINK_LOCAL = 0xa9fen;
+
+/**
+ * Whether the address is in 169.254.0.0/16 (RFC 3927) or fe80::/10 (RFC 4291 §2.5.6). Every link
+ * has these subnets, so they don't tell which network an interface is in.
+ */
+export function hasLinkScope(address: IpAddress): boolean {
+  return address.family === "IPv4"
+    ? address.value >> 16n === IPV4_LINK_LOCAL
+    : isLinkLocal(address);
+}
 
 /** The subnet of an address of this host, from the length of its prefix. */
 export function subnetOf(own: IpAddress, prefixLength: number): Subnet {

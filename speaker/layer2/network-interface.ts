@@ -33,7 +33,7 @@ export interface NetworkInterface {
   readonly isNodeInterface?: true;
   /**
    * Another interface in the same subnet is preferred. A VIP that is meant for all interfaces is
-   * announced only on the preferred one.
+   * announced only on the preferred one, unless only this one is in the VIP's subnet.
    */
   readonly isSecondary?: true;
   /**

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { withInterfaceRoles } from "../../layer2/interface-roles.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { macAddressFromBytes } from "../../wire/mac-address.ts";
 import { OwnClaims } from "../claims/own-claims.ts";
@@ -54,6 +55,29 @@ describe("a VIP", () => {
     expect(select([eth0, secondary], "10.0.0.80", ["eth2"])).toBe("inSubnet eth2");
   });
 
+  const LINK_LOCAL = ["169.254.0.1/16", "169.254.0.2/16"];
+  const SHARED_IPV4 = ["10.7.0.1/24", "10.7.0.2/24 fd00:2::2/64", "10.7.0.3/24 fd00:2::3/64"];
+  const SHARED_IPV6 = ["fd00:7::1/64 10.1.0.1/24", "fd00:7::2/64 10.2.0.2/24 fd00:2::2/64"];
+
+  test.each([
+    ["192.0.2.80", LINK_LOCAL, "routed eth0 eth1"],
+    ["2001:db8::80", LINK_LOCAL, "routed eth0 eth1"],
+    ["169.254.0.80", LINK_LOCAL, "inSubnet eth0"],
+    ["fd00:2::80", SHARED_IPV4, "inSubnet eth1"],
+    ["10.7.0.80", SHARED_IPV4, "inSubnet eth0"],
+    ["192.0.2.80", SHARED_IPV4, "routed eth0"],
+    ["10.2.0.80", SHARED_IPV6, "inSubnet eth1"],
+    ["fd00:2::80", SHARED_IPV6, "inSubnet eth1"],
+    ["fd00:7::80", SHARED_IPV6, "inSubnet eth0"],
+  ])("%s is announced once per network on interfaces with %j", (address, cidrs, expected) => {
+    const links = cidrs.map((text, index) => {
+      const { name, mac, addresses } = peerInterface(`eth${index}`, text.split(" "));
+      return { name, mac, addresses, index, usable: true, hasIpv6: true } as const;
+    });
+    const { interfaces } = describeInterfaces(withInterfaceRoles(links, "10.9.0.1"));
+    expect(select([...interfaces], address)).toBe(expected);
+  });
+
   test("needs a link-local address only for IPv6", () => {
     expect(select([{ ...eth0, hasIpv6: false }], "fd00:1::80")).toBe("none");
     expect(select([{ ...eth0, hasIpv6: false }], "10.0.0.80")).toBe("inSubnet eth0");
@@ -66,6 +90,12 @@ test("an interface finds its neighbor on another node by subnet, or else by name
   expect(interfaceInSameNetwork(eth0, [vlan40, { ...vlan40, name: "eth0" }])).toBeUndefined();
   expect(interfaceInSameNetwork(eth1, [vlan40, { ...ens3, name: "eth1" }])?.name).toBe("eth1");
   expect(interfaceInSameNetwork({ ...ens3, name: "eth1" }, [vlan40, eth1])).toBe(eth1);
+});
+
+test("link-local addresses don't make two VLANs one network", () => {
+  const others = [20, 30].map((id) => peerInterface(`vlan${id}`, [`169.254.${id}.2/16`]));
+  const own = peerInterface("vlan30", ["169.254.30.1/16"]);
+  expect(interfaceInSameNetwork(own, others)?.name).toBe("vlan30");
 });
 
 describe("what a node publishes", () => {

@@ -4,7 +4,7 @@
  * subnet. The remaining interfaces can still answer single clients: see `layer2/reverse-path.ts`.
  */
 import { familyOf, isIpv6, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { ownAddressFor, subnetOf, subnetsOf } from "../../layer2/neighbor-frames.ts";
+import { hasLinkScope, ownAddressFor, subnetOf, subnetsOf } from "../../layer2/neighbor-frames.ts";
 import type { NetworkInterface, OwnAddress } from "../../layer2/network-interface.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
@@ -128,25 +128,41 @@ export function selectInterfaces(
     const interfaces = capable.filter(({ name }) => named.includes(name));
     return { interfaces, match: interfaces.length > 0 ? "inSubnet" : "none" };
   }
+  const inSubnet = capable.filter((each) => isInSubnet(each, address));
+  if (inSubnet.length > 0) return { interfaces: preferredOf(inSubnet, address), match: "inSubnet" };
   const primary = capable.filter(({ isSecondary }) => !isSecondary);
-  const inSubnet = primary.filter((each) => isInSubnet(each, address));
-  if (inSubnet.length > 0) return { interfaces: inSubnet, match: "inSubnet" };
   if (primary.length === 0) return { interfaces: [], match: "none" };
   const hasUplink = primary.some(({ isHostOnly }) => isHostOnly !== true);
   return { interfaces: primary, match: hasUplink ? "routed" : "hostOnly" };
 }
 
 /**
+ * Chooses among the interfaces in the address's subnet, so that a client gets one answer. The first
+ * one is chosen if `isSecondary` doesn't decide: all can be secondary because of another subnet,
+ * and a link-local subnet makes none secondary.
+ */
+function preferredOf(inSubnet: readonly PeerInterface[], address: string): PeerInterface[] {
+  const primary = inSubnet.filter(({ isSecondary }) => !isSecondary);
+  if (primary.length === 0) return inSubnet.slice(0, 1);
+  return isRoutable({ address }) ? primary : primary.slice(0, 1);
+}
+
+function isRoutable({ address }: Pick<OwnAddress, "address">): boolean {
+  return !hasLinkScope(parseIpAddress(address));
+}
+
+/**
  * The interface among `others` that is in the same network as `own`. If one of two interfaces has
- * no address, they count as being in the same network if their names are equal.
+ * no routable address, they count as being in the same network if their names are equal.
  */
 export function interfaceInSameNetwork(
   own: PeerInterface,
   others: readonly PeerInterface[],
 ): PeerInterface | undefined {
   return others.find((other) => {
-    if (own.addresses.length === 0 || other.addresses.length === 0) return other.name === own.name;
-    return other.addresses.some(({ address }) => isInSubnet(own, address));
+    const routable = other.addresses.filter(isRoutable);
+    if (routable.length === 0 || !own.addresses.some(isRoutable)) return other.name === own.name;
+    return routable.some(({ address }) => isInSubnet(own, address));
   });
 }
 

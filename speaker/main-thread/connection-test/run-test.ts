@@ -118,10 +118,14 @@ function routeTo(
   return first === undefined ? undefined : { via: first, router: "none" };
 }
 
-/** The interfaces of this node that have an address of the family, other than a link-local one. */
+/**
+ * The interfaces of this node that have an address of the family, other than a link-local one.
+ * Secondary interfaces come last.
+ */
 function interfacesOf(interfaces: readonly NetworkInterface[], family: IpFamily): Candidate[] {
   return interfaces
-    .filter(({ usable, isSecondary, isHostOnly }) => usable && !isSecondary && !isHostOnly)
+    .filter(({ usable, isHostOnly }) => usable && !isHostOnly)
+    .toSorted((a, b) => Number(a.isSecondary === true) - Number(b.isSecondary === true))
     .flatMap(({ index, name, mac, addresses = [] }) => {
       const subnets = subnetsOf(addresses);
       const own = subnets.find(
