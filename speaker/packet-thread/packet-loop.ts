@@ -161,6 +161,11 @@ export class PacketLoop {
     return this.#backlog.mayAnswer;
   }
 
+  /** Says what this node would answer to ARP and NDP, without sending anything. */
+  get responder(): Pick<Layer2Driver, "macFor"> {
+    return this.#layer2;
+  }
+
   /**
    * The first half of an iteration: returns the longest time to wait, in whole milliseconds. The
    * halves are separate so that a simulation can let virtual time pass in between.

@@ -10,6 +10,7 @@ import type { ElectorFactory } from "./cluster.ts";
 import { electors } from "./electors.ts";
 import { intercept } from "./intercept.ts";
 import { returningNode } from "./scenarios/deaths.ts";
+import { deadGateway } from "./scenarios/isolation.ts";
 
 /** An election with one deliberate defect, and the invariant whose checker must detect it. */
 export interface Mutant {
@@ -62,6 +63,17 @@ export const mutants: readonly Mutant[] = [
       intercept(election(options, random, wallMs), (handle, input) =>
         input.kind === "ready" ? [] : handle(input),
       ),
+  },
+  {
+    name: "silent responder",
+    defect: "an isolated node answers no ARP request for a provisional claim",
+    invariant: "no needless outage",
+    scenario: deadGateway.name,
+    elector: (options, random, wallMs) => {
+      const real = election(options, random, wallMs);
+      const wrapper = intercept(real, (handle, input) => handle(input));
+      return Object.defineProperty(wrapper, "isRecovering", { get: () => real.isIsolated });
+    },
   },
   {
     name: "terms",

@@ -99,6 +99,12 @@ export class SpeakerProcess {
     return this.#loop.mayAnswer;
   }
 
+  /** The MAC address that the speaker's responder has for the VIP, in the VIP's network. */
+  macFor(address: string): string | undefined {
+    const mac = this.#loop.responder.macFor(address, interfaceTo(address));
+    return mac === "elsewhere" ? undefined : mac;
+  }
+
   /** Queues a message from the main thread for the next iteration. */
   tell(message: PacketThreadMessage): void {
     this.#messages.items.push(message);

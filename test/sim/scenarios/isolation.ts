@@ -67,6 +67,18 @@ const lastNode = [2, 3].map((nodes): Scenario => ({
   },
 }));
 
+/** The checker for outages judges this scenario, in which a node stays isolated. */
+export const deadGateway: Scenario = {
+  name: "the last node answers new clients after the gateway has died too",
+  run(seed, elector) {
+    const fixture = new Fixture({ seed, nodes: 2, elector });
+    const { cluster } = fixture;
+    faults.powerOffForGood(cluster, 1);
+    faults.block(cluster, [cluster.gateway], [0]);
+    fixture.run(10_000);
+  },
+};
+
 const rareFrames: Scenario = {
   name: "rare frames don't keep the last node from taking over",
   run(seed, elector) {
@@ -513,6 +525,7 @@ const largeFailover: Scenario = {
 /** The scenarios with rebooting switches, silent networks, and nodes that receive nothing. */
 export const isolationScenarios: readonly Scenario[] = [
   ...lastNode,
+  deadGateway,
   rareFrames,
   staysQuiet,
   onlyArpReturns,
