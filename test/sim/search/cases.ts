@@ -15,8 +15,9 @@ import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { rank } from "../../../lib/placement/rank.ts";
+import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import type { Cluster, ElectorFactory } from "../cluster.ts";
-import { describeEvent } from "../events.ts";
+import { describeEvent, type NodeId, nodeName } from "../events.ts";
 import { SECOND } from "../interfaces.ts";
 import { catchViolation } from "../run.ts";
 import { Fixture } from "../scenarios/fixture.ts";
@@ -37,6 +38,8 @@ const TARGETS = [
 const SPREAD_MS = 2_800;
 /** How long a case goes on after its last fault, which is longer than clients may wait. */
 const TAIL_MS = 8_000;
+/** The time in which a speaker answers a gratuitous ARP. It takes up to 0.4 ms. */
+const ROUND_TRIP_MS = 2;
 
 /** The outcome of a case that violates an invariant. It's plain data, so threads can send it. */
 export interface CaseFailure {
@@ -106,10 +109,26 @@ export function runCase(text: string, elector?: ElectorFactory): CaseFailure | u
     }
     while (cluster.now - (cluster.faultFreeSince() ?? cluster.now) < TAIL_MS) fixture.run(500);
     cluster.finish();
+    const target = steps.length === 1 ? /@(\d+):/.exec(text)?.[1] : undefined;
+    if (target !== undefined) expectNoCutBy(Number(target), fixture, begin);
   });
   if (violation === undefined) return undefined;
   const events = fixture.events.filter(({ at }) => at >= begin).map(describeEvent);
   return { invariant: violation.invariant, message: violation.message, events };
+}
+
+/**
+ * Checks that the node of a single incident cuts no connection, not even when it returns. The
+ * checker for cuts would miss that, because it accepts either winner of a split brain.
+ */
+function expectNoCutBy(node: NodeId, { cluster, events }: Fixture, since: Instant): void {
+  for (const event of events) {
+    if (event.kind !== "cut" || event.to !== node || event.at < since) continue;
+    // A leader can defend its VIP before it yields. That's part of the same move.
+    if (event.at - event.openedAt < ROUND_TRIP_MS) continue;
+    const text = `${nodeName(node)} has failed, and then cuts a connection to ${event.address}`;
+    cluster.fail("no needless cut", text);
+  }
 }
 
 function beginStep(cluster: Cluster, step: string): void {
