@@ -125,6 +125,12 @@ function partitionsMajority(steps: readonly Step[]): boolean {
   return 2 * voters.filter((node) => nodesOf("partition").includes(node)).length > voters.length;
 }
 
+/** A node without the API server can take VIPs, but can't report that it announces them. */
+function toleratedOf(steps: readonly Step[]): readonly string[] {
+  const mayNotReport = steps.some(({ name }) => name === "no API server");
+  return mayNotReport ? [...TOLERATED, "warning NotAnnouncedYet"] : TOLERATED;
+}
+
 function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
   // A node that receives nothing announces all VIPs once, and their leaders correct that a moment
   // later. So any connection can break.
@@ -169,7 +175,7 @@ export function randomSituation(seed: number, checker: () => Checker): Situation
       if (leavesOneNode(steps)) {
         await client.untilServed(RECOVERY_MS);
         const mayAwaitTest = !leavesTester(steps);
-        await checker().expectSettled({ ...check, tolerated: TOLERATED, mayAwaitTest });
+        await checker().expectSettled({ ...check, tolerated: toleratedOf(steps), mayAwaitTest });
       }
       await endFaults();
       await fixture.testbed.untilSpeakersReady();
