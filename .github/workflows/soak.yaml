@@ -17,3 +17,7 @@ jobs:
         with:
           persist-credentials: false
       - run: sudo env "PATH=$PATH" CI=true make soak
+      # A run that passes can have seeds with a needless cut too.
+      - name: Show the summary
+        if: always()
+        run: sed 's/^/    /' test-results/soak/summary >>"$GITHUB_STEP_SUMMARY"

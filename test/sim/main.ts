@@ -3,7 +3,8 @@
  *
  * - `--seed N`, `--seeds N [--from N]`, each with `[--nodes N]`: runs random clusters, and prints a
  *   summary. If an invariant is violated, it prints the seed and the last events, and exits with 1.
- *   With 20 seeds or more, every kind of event must happen.
+ *   With 20 seeds or more, every kind of event must happen. With `--tolerate-cuts N`, up to N seeds
+ *   may have a needless cut.
  * - `--scenarios [--only TEXT] [--seed N] [--seeds N [--from N]]`: runs the scenarios whose name
  *   contains the text. With `--seeds`, it runs the fast ones with this number of seeds.
  * - `--search [--sample N] [--only TEXT]`: tries each ordinary event alone and in pairs, or a fixed
@@ -19,6 +20,7 @@
  */
 
 import { once } from "node:events";
+import { appendFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
@@ -50,6 +52,7 @@ const { values } = parseArgs({
     seeds: { type: "string" },
     from: { type: "string", default: String(SEED) },
     nodes: { type: "string" },
+    "tolerate-cuts": { type: "string", default: "0" },
     scenarios: { type: "boolean", default: false },
     search: { type: "boolean", default: false },
     sample: { type: "string" },
@@ -97,7 +100,7 @@ async function runAllSeeds(): Promise<boolean> {
     values.seed === undefined
       ? consecutiveSeeds(number(values.seeds ?? "10"), number(values.from))
       : [number(values.seed)];
-  const summary = new Summary();
+  const summary = new Summary(number(values["tolerate-cuts"]));
   const begin = performance.now();
   // Large clusters go first. If one ran last, all other threads would wait for it.
   const jobs = seeds
@@ -109,10 +112,11 @@ async function runAllSeeds(): Promise<boolean> {
     number(values.threads),
     ({ result, tookMs }: SeedDone) => {
       summary.add(result);
-      if (values.verbose || result.violation !== undefined) printResult(result, tookMs);
+      printResult(result, tookMs);
     },
   );
   process.stdout.write(summary.text(performance.now() - begin));
+  addToTestSummary(summary.verdict());
   return summary.isGood(seeds.length >= MANY_SEEDS);
 }
 
@@ -208,7 +212,9 @@ function runMutants(): boolean {
 }
 
 function printResult(result: RunResult, tookMs: number): void {
-  const { seed, violation } = result;
+  const { seed, needlessCut, violation } = result;
+  const failures = [needlessCut, violation].filter((each) => each !== undefined);
+  if (failures.length === 0 && !values.verbose) return;
   const figures = [
     `${result.nodes} nodes`,
     `${result.groups} groups`,
@@ -220,11 +226,20 @@ function printResult(result: RunResult, tookMs: number): void {
     JSON.stringify(result.checks),
   ];
   printLine(`seed ${seed}: ${figures.join(", ")}`);
-  if (violation === undefined) return;
-  for (const event of result.recentEvents.slice(-PRINTED_EVENTS)) printLine(`  ${event}`);
   const nodesFlag = nodes === undefined ? "" : ` --nodes ${nodes}`;
-  printLine(`FAILED seed ${seed}: ${violation.invariant}: ${violation.message}`);
-  printLine(`  again: npm run sim -- --seed ${seed}${nodesFlag}`);
+  const command = `npm run sim -- --seed ${seed}${nodesFlag}`;
+  for (const { invariant, message, events } of failures) {
+    for (const event of events.slice(-PRINTED_EVENTS)) printLine(`  ${event}`);
+    printLine(`VIOLATION in seed ${seed}: ${invariant}: ${message}`);
+    printLine(`  again: ${command}`);
+    addToTestSummary(`violates "${invariant}": ${command}`);
+  }
+}
+
+/** Adds a line to the summary that `scripts/test` prints, also for a part that passes. */
+function addToTestSummary(line: string): void {
+  const file = process.env["HERALD_TEST_SUMMARY"];
+  if (file !== undefined) appendFileSync(file, `${line}\n`);
 }
 
 function printLine(text: string): void {

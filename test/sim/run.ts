@@ -31,6 +31,16 @@ export interface RunOptions {
   readonly onStart?: (cluster: Cluster) => void;
   /** Turns encryption off, whatever the seed says. */
   readonly isClear?: boolean;
+  /** Goes on after a needless cut, so that the cut hides no other violation. */
+  readonly continuesAfterCut?: boolean;
+}
+
+/** A violation of an invariant. It's plain data, so threads can send it. */
+export interface Failure {
+  readonly invariant: string;
+  readonly message: string;
+  /** The events before the violation, one line each. */
+  readonly events: readonly string[];
 }
 
 /** The statistics and the outcome of one random run. It's plain data, so threads can send it. */
@@ -53,23 +63,19 @@ export interface RunResult {
   readonly checks: Readonly<Record<string, number>>;
   readonly longestOverlapMs: number;
   readonly longestLossyOverlapMs: number;
-  readonly violation: { readonly invariant: string; readonly message: string } | undefined;
-  /** The last events before a violation, one line each. Empty if the run passed. */
-  readonly recentEvents: readonly string[];
+  /** The first needless cut, if the run went on after it. */
+  readonly needlessCut: Failure | undefined;
+  /** The violation that ended the run. */
+  readonly violation: Failure | undefined;
 }
 
 /** Every seventh seed encrypts the speakers' messages, unless its cluster is large. */
 const ENCRYPTED_EVERY = 7;
 const KEY = Uint8Array.from({ length: 32 }, (_, index) => index);
 
-/** Runs a seed to its end, or to its first violation. A seed always gives the same events. */
-export function runSeed({
-  seed,
-  nodes: wanted,
-  elector,
-  onStart,
-  isClear = false,
-}: RunOptions): RunResult {
+/** Runs a seed to its end, or until a violation ends it. A seed always gives the same events. */
+export function runSeed(options: RunOptions): RunResult {
+  const { seed, nodes: wanted, elector, onStart, isClear = false } = options;
   const random = seededRandom(seed ^ 0x5ced);
   const orderRandom = seededRandom(seed ^ 0x0bde);
   const nodes = wanted ?? nodesOf(seed, random);
@@ -85,6 +91,12 @@ export function runSeed({
     isSilent: hasSilentNetwork(seed),
     failback: failbackOf(orderRandom),
   });
+  let needlessCut: Failure | undefined;
+  if (options.continuesAfterCut === true) {
+    checkers.cuts.onViolation = (cut) => {
+      needlessCut ??= failureOf(cut, cluster);
+    };
+  }
   randomizeArpBehavior(cluster, random);
   onStart?.(cluster);
   const groups = groupsOf(random, nodes);
@@ -121,12 +133,13 @@ export function runSeed({
     ),
     longestOverlapMs: checkers.splitBrain.longestMs,
     longestLossyOverlapMs: checkers.splitBrain.longestLossyMs,
-    violation:
-      violation === undefined
-        ? undefined
-        : { invariant: violation.invariant, message: violation.message },
-    recentEvents: violation === undefined ? [] : cluster.recentEvents.map(describeEvent),
+    needlessCut,
+    violation: violation && failureOf(violation, cluster),
   };
+}
+
+function failureOf({ invariant, message }: Violation, { recentEvents }: Cluster): Failure {
+  return { invariant, message, events: recentEvents.map(describeEvent) };
 }
 
 /** Returns the violation that ends the run, if any. Any other error counts as one too. */

@@ -9,6 +9,6 @@ parentPort?.on("message", ({ seed, nodes, elector }: SeedJob) => {
   const begin = performance.now();
   const factory = electors[elector];
   if (factory === undefined) throw new Error(`no elector ${elector}`);
-  const result = runSeed({ seed, nodes, elector: factory });
+  const result = runSeed({ seed, nodes, elector: factory, continuesAfterCut: true });
   parentPort?.postMessage({ result, tookMs: performance.now() - begin } satisfies SeedDone);
 });

@@ -30,8 +30,16 @@ const KINDS: readonly FaultKind[] = [
 export class Summary {
   readonly #counts = new Map<string, number>();
   readonly #failed: number[] = [];
+  /** The seeds with a needless cut. */
+  readonly #cut: number[] = [];
+  readonly #tolerated: number;
   #longestOverlapMs = 0;
   #longestLossyOverlapMs = 0;
+
+  /** @param tolerated how many runs may have a needless cut */
+  constructor(tolerated: number) {
+    this.#tolerated = tolerated;
+  }
 
   add(result: RunResult): void {
     const { links, faults, checks } = result;
@@ -67,14 +75,16 @@ export class Summary {
       result.longestLossyOverlapMs,
     );
     if (result.violation !== undefined) this.#failed.push(result.seed);
+    if (result.needlessCut !== undefined) this.#cut.push(result.seed);
   }
 
   /**
-   * Whether no run violated an invariant.
+   * Whether no run violated an invariant, apart from the tolerated needless cuts.
    *
    * @param mustHaveAll also requires that each counted kind of event has happened at least once
    */
   isGood(mustHaveAll: boolean): boolean {
+    if (this.#cut.length > this.#tolerated) return false;
     return this.#failed.length === 0 && (!mustHaveAll || this.#zeros().length === 0);
   }
 
@@ -84,13 +94,20 @@ export class Summary {
       .join(", ");
     const zeros = this.#zeros();
     const zeroText = zeros.length === 0 ? "" : `never happened: ${zeros.join(", ")}\n`;
-    const failed =
-      this.#failed.length === 0 ? "no violations" : `VIOLATIONS in seeds ${this.#failed.join(" ")}`;
     const overlaps =
       `longest overlap ${this.#longestOverlapMs.toFixed(0)} ms, ` +
       `with loss ${this.#longestLossyOverlapMs.toFixed(0)} ms`;
     const seconds = (tookMs / 1000).toFixed(1);
-    return `sim: ${counts}; ${overlaps}\n${zeroText}sim: ${failed}, ${seconds} s\n`;
+    return `sim: ${counts}; ${overlaps}\n${zeroText}sim: ${this.verdict()}, ${seconds} s\n`;
+  }
+
+  /** One line that counts the seeds with violations. */
+  verdict(): string {
+    if (this.#cut.length + this.#failed.length === 0) return "no violations";
+    return (
+      `seeds with a needless cut: ${this.#cut.length} (at most ${this.#tolerated} may have one), ` +
+      `with another violation: ${this.#failed.length}`
+    );
   }
 
   #zeros(): string[] {

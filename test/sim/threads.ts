@@ -1,8 +1,7 @@
 /** Runs seeds, scenarios, and cases on several threads. Runs share no state, so any order works. */
 
 import { Worker } from "node:worker_threads";
-import type { RunResult } from "./run.ts";
-import type { CaseFailure } from "./search/cases.ts";
+import type { Failure, RunResult } from "./run.ts";
 
 /** Asks a worker thread to run one random cluster. `elector` names the election to test. */
 export interface SeedJob {
@@ -40,7 +39,7 @@ export interface CaseJob {
 /** A worker thread's answer to a `CaseJob`. */
 export interface CaseDone {
   readonly text: string;
-  readonly failure: CaseFailure | undefined;
+  readonly failure: Failure | undefined;
 }
 
 /**

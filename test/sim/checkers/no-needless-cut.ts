@@ -1,7 +1,7 @@
 /** The checker for the first promise of docs/contributing/leadership.md. */
 
 import type { Instant } from "../../../speaker/state-machine/machine.ts";
-import type { Checker, ClusterState } from "../cluster-state.ts";
+import { type Checker, type ClusterState, Violation } from "../cluster-state.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Moment, NodeFacts, Span } from "../history.ts";
 import { type Cut, EXCEPTIONS } from "./exceptions.ts";
@@ -36,6 +36,8 @@ export class NoNeedlessCutChecker implements Checker {
   readonly invariant = "no needless cut";
   /** Number of cut connections that were judged. */
   checks = 0;
+  /** If set, it receives each violation, and the run goes on. */
+  onViolation: ((violation: Violation) => void) | undefined;
 
   event(event: SimEvent, cluster: ClusterState): void {
     if (event.kind !== "cut") return;
@@ -54,7 +56,9 @@ export class NoNeedlessCutChecker implements Checker {
     if (reasons.some((reason) => reason(cut))) return;
     if (EXCEPTIONS.some(({ allowsCut }) => allowsCut?.(cut) === true)) return;
     const [from, to] = [nodeName(event.from), nodeName(event.to)];
-    cluster.fail(this.invariant, `a connection to ${event.address} on ${from} is cut by ${to}`);
+    const text = `a connection to ${event.address} on ${from} is cut by ${to}`;
+    if (this.onViolation === undefined) cluster.fail(this.invariant, text);
+    this.onViolation(new Violation(this.invariant, cluster.now, text));
   }
 }
 

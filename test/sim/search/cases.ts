@@ -19,7 +19,7 @@ import type { Instant } from "../../../speaker/state-machine/machine.ts";
 import type { Cluster, ElectorFactory } from "../cluster.ts";
 import { describeEvent, type NodeId, nodeName } from "../events.ts";
 import { SECOND } from "../interfaces.ts";
-import { catchViolation } from "../run.ts";
+import { catchViolation, type Failure } from "../run.ts";
 import { Fixture } from "../scenarios/fixture.ts";
 import { type Incident, incidents } from "./incidents.ts";
 
@@ -40,13 +40,6 @@ const SPREAD_MS = 2_800;
 const TAIL_MS = 8_000;
 /** The time in which a speaker answers a gratuitous ARP. It takes up to 0.4 ms. */
 const ROUND_TRIP_MS = 2;
-
-/** The outcome of a case that violates an invariant. It's plain data, so threads can send it. */
-export interface CaseFailure {
-  readonly invariant: string;
-  readonly message: string;
-  readonly events: readonly string[];
-}
 
 /** Every incident alone, with each of its durations. */
 export function singleCases(): string[] {
@@ -93,7 +86,7 @@ function stepOf({ name, seconds, isGlobal }: Incident, target: string, key: stri
 }
 
 /** Runs a case with all checkers. Undefined if it passes. A case always gives the same events. */
-export function runCase(text: string, elector?: ElectorFactory): CaseFailure | undefined {
+export function runCase(text: string, elector?: ElectorFactory): Failure | undefined {
   const [layout = "", ...steps] = text.split(" ");
   const [nodes = 0, networks = 0] = layout.split("x").map(Number);
   const seed = hashOf(text) % 2 ** 30;
