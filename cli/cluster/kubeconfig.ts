@@ -39,7 +39,7 @@ function load({ kubeconfig, context }: ConnectionFlags): KubeConfig {
 }
 
 /**
- * Lets kubectl renew an expired ID token, because client-node 2.0.1 throws when it tries to renew
+ * Lets kubectl renew an expired ID token, because client-node 2.0.2 throws when it tries to renew
  * one. client-node also wouldn't save a rotated refresh token in the kubeconfig, which would log
  * the user out of kubectl.
  */
