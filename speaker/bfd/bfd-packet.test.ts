@@ -26,6 +26,7 @@ describe("a BFD packet", () => {
         ["Length", { 3: 23 }],
         ["Length", { 3: 25 }],
         ["Detect Mult", { 2: 0 }],
+        ["Multipoint", { 1: 0xc1 }],
         ["My Discriminator", { 7: 0 }],
         ["Your Discriminator", { 11: 0 }],
         ["Authentication Present", { 1: 0xc4 }],

@@ -33,7 +33,7 @@ export interface BfdPacket {
 
 const VERSION = 1;
 const PACKET_LENGTH = 24;
-const FLAG = { poll: 0x20, final: 0x10, authentication: 0x04 } as const;
+const FLAG = { poll: 0x20, final: 0x10, authentication: 0x04, multipoint: 0x01 } as const;
 /** The Required Min Echo RX Interval that tells the peer that Herald has no echo function. */
 const NO_ECHO = 0;
 
@@ -55,6 +55,9 @@ export function decodeBfdPacket(bytes: Uint8Array): BfdPacket {
     throw reader.error(`length ${length} in a datagram of ${bytes.length} bytes`);
   }
   if (detectMultiplier === 0) throw reader.error("detection multiplier 0", clause("Detect Mult"));
+  if ((flags & FLAG.multipoint) !== 0) {
+    throw reader.error("the Multipoint bit is set", clause("Multipoint"));
+  }
   const myDiscriminator = reader.u32();
   if (myDiscriminator === 0) {
     throw reader.error("no discriminator of the sender", clause("My Discriminator"));

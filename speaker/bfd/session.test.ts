@@ -132,6 +132,23 @@ describe("two BFD sessions", () => {
     expect(new Set(toA).size).toBeGreaterThan(10);
   });
 
+  test("send no periodic packets while the peer's receive interval is 0", () => {
+    const fixture = new SessionPair();
+    const { a, b } = fixture;
+    fixture.run(2_000);
+    fixture.handle(b, {
+      kind: "settings",
+      settings: { ...FAST, discriminator: 2, receiveIntervalMs: 0 },
+    });
+    fixture.run(100);
+    const sent = a.sent.filter(({ at }) => at > 2_001);
+    expect(sent).toEqual([]);
+    fixture.handle(b, { kind: "settings", settings: { ...FAST, discriminator: 2 } });
+    fixture.run(1_000);
+    expect(Math.max(...gaps(a, 2_100))).toBeLessThanOrEqual(50);
+    expect(a.sent.at(-1)?.at).toBeGreaterThan(3_000);
+  });
+
   test("notice a silent peer after the detection time, and forget its discriminator", () => {
     const fixture = new SessionPair();
     fixture.run(5_000);

@@ -245,11 +245,12 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 
   /**
-   * The interval between two packets. Undefined if this end waits for the peer's first packet. RFC
-   * 5880 section 6.8.7.
+   * The interval between two packets. Undefined if this end waits for the peer's first packet, or
+   * if the peer wants no periodic packets. RFC 5880 section 6.8.7.
    */
   #periodMs(): number | undefined {
     if (this.#remote === undefined && this.#settings.passiveMode) return undefined;
+    if (this.#remote?.requiredMinRxInterval === 0) return undefined;
     return Math.max(
       this.#atLeastSlow(this.#inEffect.transmitIntervalMs),
       (this.#remote?.requiredMinRxInterval ?? 0) / US_PER_MS,
