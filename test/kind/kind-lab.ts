@@ -15,7 +15,7 @@ import { KindHosts } from "./cluster/hosts.ts";
 import { heraldImage, waitForRelease } from "./release.ts";
 
 /** The names of the kind cluster's three nodes. */
-export const [NODE1, NODE2, NODE3] = NODES;
+export const [NODE1, NODE2] = NODES;
 
 /** Timeout for a node to boot on a busy machine. */
 const BOOT = { timeoutMs: 240_000, intervalMs: 1000 } as const;
