@@ -54,6 +54,6 @@ test("leaves out the moves of a former Service with the same name", () => {
 test("doesn't show a speaker's restart as the time at which its node became the leader", () => {
   const l2Statuses = [l2Status("web", "node1", "Resumed")];
   expect(explainCluster(snapshotWith({ l2Statuses })).services[0]?.history).toMatchObject([
-    { message: "node1 resumed as the leader after a speaker restart." },
+    { message: "node1 remained the leader." },
   ]);
 });

@@ -78,7 +78,7 @@ function entryOf(service: string, to: string, change: LeaderChange): TimelineEnt
 
 function describeChange(change: LeaderChange, to: string): string {
   const { from, reason } = change;
-  if (reason === "Resumed") return `${to} resumed as the leader after a speaker restart.`;
+  if (from === undefined && reason === "Resumed") return `${to} remained the leader.`;
   if (from === undefined) return withCause(`${to} became the leader.`, describeMove(change));
   const nodes = `${from} to ${to}`;
   const cause = describeMove(change, nodes);
