@@ -2,9 +2,9 @@
  * A node of the reference cluster loses power, while a client sends HTTP requests through Traefik:
  * when does the last failed request begin? The node always has the VIP, or else Traefik's watch.
  *
- * `--only=plain,etcd,manager,both,api,deployment,defaults,blind,metallb,metallb-etcd` selects
- * cases. `--runs=N` applies to the first six, and `--comparisons=N` to the others, which take much
- * longer.
+ * `--only=plain,etcd,manager,both,api,deployment,defaults,blind,metallb,metallb-etcd,metallb-both`
+ * selects cases. `--runs=N` applies to the first six, and `--comparisons=N` to the others, which
+ * take much longer.
  */
 import assert from "node:assert/strict";
 import { activeController } from "../../lab/cluster/herald-processes.ts";
@@ -27,6 +27,8 @@ const QUIET_MS = 5_000;
  * choose at random, and three of five starts give a suitable choice.
  */
 const MAX_RESTARTS = 15;
+/** How often kube-controller-manager may be moved. It picks one of two nodes at random. */
+const MAX_REBOOTS = 12;
 const CONTROLLERS = [
   "--namespace=metallb-system",
   "--selector=app.kubernetes.io/component=controller",
@@ -96,6 +98,7 @@ try {
   const metalLbRoles = [
     ...(isWanted("metallb") ? [ROLES.plain] : []),
     ...(isWanted("metallb-etcd") ? [ROLES.etcd] : []),
+    ...(isWanted("metallb-both") ? [ROLES.both] : []),
   ];
   if (metalLbRoles.length > 0) {
     await lab.clear();
@@ -176,19 +179,22 @@ async function prepareControllersServer(): Promise<string> {
 }
 
 /**
- * Prepares the node that has MetalLB's VIP to fail. As with Herald, it must not run the active
- * kube-controller-manager, whose loss would delay NotReady. MetalLB's VIP can't be moved, so a
- * reboot moves the manager instead.
+ * Prepares the node that has MetalLB's VIP to fail. Only if the role says so, it runs the active
+ * kube-controller-manager, whose loss delays NotReady. MetalLB's VIP can't be moved, so reboots
+ * move the manager instead.
  */
 async function prepareMetalLb(role: Role): Promise<string> {
   const victim = await lab.answerer(INGRESS_VIP);
-  if ((await activeControllerManager(lab)) === victim) {
-    await lab.powerOff(victim);
-    await eventually(async () => assert.notEqual(await activeControllerManager(lab), victim), {
+  for (let reboots = 0; ; reboots++) {
+    const manager = await activeControllerManager(lab);
+    if ((manager === victim) === role.hasManager) break;
+    assert.ok(reboots < MAX_REBOOTS, `${reboots} reboots left the manager on the wrong node`);
+    await lab.powerOff(manager);
+    await eventually(async () => assert.notEqual(await activeControllerManager(lab), manager), {
       timeoutMs: 120_000,
       what: "another kube-controller-manager",
     });
-    await lab.restore(victim);
+    await lab.restore(manager);
     await lab.untilHealthy();
     await eventually(async () => assert.equal(await lab.answerer(INGRESS_VIP), victim), {
       timeoutMs: 120_000,
