@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import * as footprint from "./footprint/cases.ts";
 import { medianFigures, type Recorded, worstRun } from "./results.ts";
 import { SUMMARY_PAGES, withFigures } from "./summary.ts";
 
@@ -24,6 +25,20 @@ test("a table shows the median of all runs, if there are at least three", () => 
   const page = withFigures("<!-- figures: costs -->\nold\n<!-- end -->", medianFigures(runs));
   expect(page).toContain("| Memory on three nodes (PSS) | 305 MB | Not measured | Not measured |");
   expect(page).not.toContain("old");
+});
+
+test("the CPU time is the range of both periods, and needs both", () => {
+  const cpu = (product: string, period: string, value: number): Recorded =>
+    run(product, value, { case: `${product}: ${period}`, samples: 3 });
+  const runs = [
+    cpu(footprint.HERALD, footprint.CPU, 36),
+    cpu(footprint.HERALD, footprint.LASTING_CPU, 30),
+    cpu(footprint.METALLB_DEFAULT, footprint.CPU, 32.1),
+    cpu(footprint.METALLB_DEFAULT, footprint.LASTING_CPU, 31.9),
+    cpu(footprint.METALLB_WITHOUT_FRR, footprint.CPU, 13),
+  ];
+  const page = withFigures("<!-- figures: costs -->\n<!-- end -->", medianFigures(runs));
+  expect(page).toContain("| 3.0% to 3.6% | 3.2% | Not measured |");
 });
 
 test("a run that gave up counts as the longest, and the goal is the newest", () => {

@@ -24,8 +24,8 @@ interface Column {
 interface Row {
   readonly title: string;
   readonly bench: keyof Column["names"];
-  /** The figure's case, after the name of the product. */
-  readonly case: string;
+  /** The figure's case, after the name of the product. Several cases give a range. */
+  readonly cases: readonly string[];
   readonly metric: string;
   readonly format: (value: number) => string;
 }
@@ -41,24 +41,26 @@ const COLUMNS: readonly Column[] = [
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`;
 const megabytes = (mb: number): string => `${mb.toFixed(0)} MB`;
-const percent = (millicores: number): string => `${(millicores / 10).toFixed(1)}% of a core`;
+const percent = (millicores: number): string => `${(millicores / 10).toFixed(1)}%`;
 const roughly = (count: number): string => Number(count.toPrecision(2)).toLocaleString("en-US");
 
 function cost(title: string, quantity: string, format: Row["format"]): Row {
-  return { title, bench: "footprint", case: `: ${quantity}`, metric: "sum", format };
+  return { title, bench: "footprint", cases: [`: ${quantity}`], metric: "sum", format };
 }
 
 function outage(title: string, quantity: string, role = "a plain node"): Row {
   const what = `, ${role}: ${quantity}`;
-  return { title, bench: "failover-kind", case: what, metric: "p50", format: seconds };
+  return { title, bench: "failover-kind", cases: [what], metric: "p50", format: seconds };
 }
 
-const EARLY_CPU = cost("CPU on three nodes, idle, in the first minutes", footprint.CPU, percent);
-const LASTING_CPU = cost(
-  "CPU on three nodes, idle, after 15 minutes",
-  footprint.LASTING_CPU,
-  percent,
-);
+const CPU_TITLE = "CPU on three idle nodes (share of one core)";
+const EARLY_CPU = cost(`${CPU_TITLE}, in the first minutes`, footprint.CPU, percent);
+const LASTING_CPU = cost(`${CPU_TITLE}, after 15 minutes`, footprint.LASTING_CPU, percent);
+const CPU_RANGE: Row = {
+  ...EARLY_CPU,
+  title: CPU_TITLE,
+  cases: [...EARLY_CPU.cases, ...LASTING_CPU.cases],
+};
 
 function costs(cpu: readonly Row[]): Row[] {
   return [
@@ -82,7 +84,7 @@ const FAILOVER: readonly Row[] = [
 
 const TABLES: Readonly<Record<string, (figures: readonly Figure[]) => string>> = {
   failover: (figures) => comparison(FAILOVER, figures),
-  costs: (figures) => comparison(costs([LASTING_CPU]), figures),
+  costs: (figures) => comparison(costs([CPU_RANGE]), figures),
   allCosts: (figures) => comparison(costs([EARLY_CPU, LASTING_CPU]), figures),
   size: sizeTable,
 };
@@ -111,9 +113,13 @@ function comparison(rows: readonly Row[], figures: readonly Figure[]): string {
 }
 
 function cellOf(row: Row, { names }: Column, figures: readonly Figure[]): string {
-  const wanted = `${names[row.bench]}${row.case}`;
-  const figure = figures
+  const wanted = row.cases.map((each) => `${names[row.bench]}${each}`);
+  const values = figures
     .filter(({ bench, metric }) => bench === row.bench && metric === row.metric)
-    .find((each) => each.case === wanted && (each.samples ?? 0) >= MIN_RUNS);
-  return figure === undefined ? NOT_MEASURED : row.format(figure.value);
+    .filter((each) => wanted.includes(each.case) && (each.samples ?? 0) >= MIN_RUNS)
+    .map(({ value }) => value);
+  if (values.length < wanted.length) return NOT_MEASURED;
+  const lowest = row.format(Math.min(...values));
+  const highest = row.format(Math.max(...values));
+  return lowest === highest ? lowest : `${lowest} to ${highest}`;
 }
