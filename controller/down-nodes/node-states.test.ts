@@ -139,6 +139,15 @@ describe("the pods of a reported node", () => {
     expect(await cluster.markedNotReady()).toEqual([]);
   });
 
+  test("stay ready until the speakers that were isolated confirm their reports", async () => {
+    const unconfirmed = [{ node: "a", isUnconfirmed: true }];
+    const cluster = await after({ silent: "a", reports: { b: unconfirmed, c: unconfirmed } });
+    await cluster.report({ b: ["a"] }, 700_000);
+    expect(await cluster.markedNotReady()).toEqual([]);
+    await cluster.report({ c: ["a"] });
+    expect(await cluster.markedNotReady()).toEqual(["a1"]);
+  });
+
   test("stay with their live kubelet when a speaker restarts", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.powerOffA();

@@ -38,6 +38,8 @@ export interface Report extends ReportId {
    * has heard the node before, and the node's kubelet hasn't been seen to keep renewing its Lease.
    */
   readonly indicatesFailure: boolean;
+  /** The reporter receives nothing at all. Such a report is shown, but marks no pods. */
+  readonly isUnconfirmed: boolean;
 }
 
 /** A text that identifies the report, for sets and maps. */
@@ -61,9 +63,10 @@ export function reportsOf(
   return statuses.flatMap((object) => {
     const { downNodes = [] } = speakerStatusOf(object);
     const distinct = new Map(downNodes.map((entry) => [entry.node, entry]));
-    return Array.from(distinct.values(), ({ node, since, neverHeard = false }) => {
+    return Array.from(distinct.values(), ({ node, since, neverHeard, isUnconfirmed = false }) => {
       const id = { node, since, reporter: object.metadata.name };
-      return { ...id, indicatesFailure: !neverHeard && !liveKubeletKeys.has(keyOfReport(id)) };
+      const indicatesFailure = neverHeard !== true && !liveKubeletKeys.has(keyOfReport(id));
+      return { ...id, indicatesFailure, isUnconfirmed };
     });
   });
 }

@@ -28,6 +28,9 @@ type ForwardedKind =
   | "unreachable"
   | "unreadable"
   | "nodeDown"
+  | "nodeMayBeDown"
+  | "takeoverConfirmed"
+  | "isolation"
   | "member"
   | "memberInfo";
 
@@ -72,6 +75,8 @@ export type FromPacketThread =
       readonly reason: LeadReason;
       /** The node that led the address last, if it's known and is another node. */
       readonly previous?: string | undefined;
+      /** This node is isolated. `takeoverConfirmed` follows if it keeps the VIP afterwards. */
+      readonly isUnconfirmed?: true | undefined;
       readonly interfaces: readonly NetworkInterface[];
     }
   | Extract<ElectionOutput, { kind: ForwardedKind }>

@@ -370,8 +370,9 @@ export class PacketLoop {
     const { clock, electionIo, post } = this.#system;
     switch (output.kind) {
       case "leads": {
-        const { address, reason, previous, interfaces } = output;
-        post({ kind: "leads", address, sinceUnixMs: clock.wallMs(), reason, previous, interfaces });
+        const { address, reason, previous, isUnconfirmed, interfaces } = output;
+        const sinceUnixMs = clock.wallMs();
+        post({ kind: "leads", address, sinceUnixMs, reason, previous, isUnconfirmed, interfaces });
         return this.#layer2.lead(output);
       }
       case "lost":
@@ -400,6 +401,9 @@ export class PacketLoop {
       case "unreachable":
       case "unreadable":
       case "nodeDown":
+      case "nodeMayBeDown":
+      case "takeoverConfirmed":
+      case "isolation":
         post(output);
         return [];
       case "dropped":

@@ -174,6 +174,7 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
       const leaders = new LeaderStatuses("node1", statuses, systemClock);
       const address = {
         sinceUnixMs: 0,
+        isConfirmed: true,
         reason: "FirstInRank",
         interfaces: [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }],
       } as const;

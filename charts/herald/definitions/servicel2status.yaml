@@ -88,6 +88,7 @@ spec:
                 reason:
                   description: >-
                     Herald's addition. Machine-readable reason why this node became the leader.
+                    Absent while a node that took the IP without hearing any host still hears none.
                   type: string
                 mac:
                   description: >-

@@ -44,6 +44,13 @@ test("shows the current leader if no speaker remembers how it took over", () => 
   expect(web?.layer2?.why).toBe("Failed over from another node.");
 });
 
+test("has no entry for an isolated node, whose status gives no reason", () => {
+  const object = l2Status("web", "node1");
+  const l2Statuses = [{ ...object, status: { ...Object(object.status), reason: undefined } }];
+  const snapshot = snapshotWith({ services: [service("web", "10.0.0.1")], l2Statuses });
+  expect(explainCluster(snapshot).services).toMatchObject([{ history: [] }]);
+});
+
 test("leaves out the moves of a former Service with the same name", () => {
   const [, web] = servicesWith({
     node2: [{ at: "2025-01-01T00:00:00Z", from: "node3", reason: "HandedOver", services: WEB }],

@@ -39,10 +39,11 @@ export function historyOf(
 ): TimelineEntry[] {
   const history = moves.filter(({ at }) => createdAt === undefined || at >= createdAt);
   // Speakers don't record a VIP's first election, and forget their moves when they restart. So the
-  // entry for the current leader may have to come from its ServiceL2Status.
+  // entry for the current leader may have to come from its ServiceL2Status. The status of an
+  // isolated node has no reason, because that node doesn't know whether the VIP has moved.
   if (leader?.since !== undefined && takeoverEntryOf(leader, history) === undefined) {
-    const { service, node, since, reason = "" } = leader;
-    history.push(entryOf(service, node, { at: since, reason }));
+    const { service, node, since, reason } = leader;
+    if (reason !== undefined) history.push(entryOf(service, node, { at: since, reason }));
   }
   return history.sort(compareByTime);
 }

@@ -220,6 +220,20 @@ test.each(NODES.slice(1))("%s tests if it's the only backup in the VIP's subnet"
   expect(new Set(fixture.tests)).toEqual(new Set([node]));
 });
 
+test("an isolated speaker reports no failure, and tests soon afterwards", async () => {
+  const fixture = new TesterFixture();
+  const setIsolated = (isIsolated: boolean): void => {
+    for (const tester of fixture.testers) tester.onThreadMessage({ kind: "isolation", isIsolated });
+  };
+  await fixture.pass(1_500);
+  setIsolated(true);
+  await fixture.pass(20_000);
+  expect([fixture.tests.length, fixture.patches]).toEqual([1, 0]);
+  setIsolated(false);
+  await fixture.pass(12_000);
+  expect(fixture.patches).toBe(1);
+});
+
 test("a result says whether its test came from another subnet", async () => {
   const fixture = new TesterFixture();
   const status = (): unknown => fixture.client.peekAll(serviceL2Statuses)[0]?.status;

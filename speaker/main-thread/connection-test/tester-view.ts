@@ -33,6 +33,8 @@ export interface LeaderStatus extends Pick<CustomResource, "metadata"> {
 export class TesterView {
   /** This node's network interfaces. */
   interfaces: readonly NetworkInterface[] = [];
+  /** This node receives no frames, so its tests would fail whether a Service works or not. */
+  isIsolated = false;
   /** The ServiceL2Statuses of all nodes. A Service has several while its VIP moves. */
   readonly statuses = new ObjectsByService<CustomResource>(serviceOf);
   /** The other nodes whose speakers are alive. */
@@ -53,6 +55,8 @@ export class TesterView {
   onThreadMessage(message: FromPacketThread): void {
     if (message.kind === "started" || message.kind === "interfaces") {
       this.interfaces = message.interfaces;
+    } else if (message.kind === "isolation") {
+      this.isIsolated = message.isIsolated;
     } else if (message.kind === "memberInfo") {
       this.#infos.set(message.node, message.info);
       setIncluded(this.#unsynced, message.node, !message.info.isSynced);

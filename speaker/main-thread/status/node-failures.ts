@@ -49,9 +49,8 @@ export class NodeFailures {
 
   onThreadMessage(message: FromPacketThread): void {
     if (message.kind !== "nodeDown" || message.neverHeard) return;
-    const { clock, node, isCordoned } = this.#options;
-    // If this node is unplugged for maintenance, all the others look down to it.
-    if (isCordoned(message.node) || isCordoned(node)) return;
+    const { clock, isCordoned } = this.#options;
+    if (isCordoned(message.node)) return;
     this.#forgetOld();
     this.#failedAt.set(message.node, clock.now());
   }

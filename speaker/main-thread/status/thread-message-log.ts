@@ -10,6 +10,7 @@ import type { LeadReason } from "../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 
 type MemberMessage = Extract<FromPacketThread, { kind: "member" }>;
+type DownMessage = Extract<FromPacketThread, { kind: "nodeDown" | "nodeMayBeDown" }>;
 type MemberState = MemberMessage["state"];
 
 /**
@@ -71,7 +72,10 @@ export class ThreadMessageLog {
           reason: message.reason,
           interfaces: message.interfaces.map(({ name }) => name),
         });
-        if (message.reason !== "InterfacesChanged") this.#taken.inc({ reason: message.reason });
+        if (message.isUnconfirmed !== true) this.#countTakeover(message.reason);
+        return;
+      case "takeoverConfirmed":
+        this.#countTakeover(message.reason);
         return;
       case "lost":
         log.info("addressLost", {
@@ -91,21 +95,8 @@ export class ThreadMessageLog {
         this.#member(message);
         return;
       case "nodeDown":
-        if (message.neverHeard) {
-          log.warn("nodeUnreachable", {
-            msg:
-              `Node ${message.node} hasn't responded since this speaker started. ` +
-              "Check that it runs, and that the other nodes can reach its IP address",
-            node: message.node,
-          });
-          return;
-        }
-        this.#deaths.inc();
-        log.warn("nodeDown", {
-          msg: `Node ${message.node} doesn't respond. If it has VIPs, they fail over`,
-          node: message.node,
-          silentForMs: Math.round(message.silentForMs),
-        });
+      case "nodeMayBeDown":
+        this.#nodeDown(message);
         return;
       case "unreadable":
         logUnreadable(log, message.node);
@@ -129,6 +120,36 @@ export class ThreadMessageLog {
       case "stopped":
         log.info("packetThreadStopped", { msg: "The packet thread has stopped" });
         return;
+    }
+  }
+
+  #countTakeover(reason: LeadReason): void {
+    if (reason !== "InterfacesChanged") this.#taken.inc({ reason });
+  }
+
+  #nodeDown({ kind, node, neverHeard, silentForMs }: DownMessage): void {
+    if (kind === "nodeMayBeDown") {
+      this.#log.warn("nodeMayBeDown", {
+        msg:
+          `Node ${node} doesn't respond, and neither does the gateway. This node takes over ` +
+          "its VIPs, but reports a failure only when it receives traffic again. " +
+          `Check this node's cable, the switch, and node ${node}`,
+        node,
+      });
+    } else if (neverHeard) {
+      this.#log.warn("nodeUnreachable", {
+        msg:
+          `Node ${node} hasn't responded since this speaker started. ` +
+          "Check that it runs, and that the other nodes can reach its IP address",
+        node,
+      });
+    } else {
+      this.#deaths.inc();
+      this.#log.warn("nodeDown", {
+        msg: `Node ${node} doesn't respond. If it has VIPs, they fail over`,
+        node,
+        silentForMs: Math.round(silentForMs),
+      });
     }
   }
 

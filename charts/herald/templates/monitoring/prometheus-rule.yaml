@@ -47,8 +47,8 @@ reason, so that a pod that flaps or recovers pages nobody else. The expression m
 {{- $serviceDown := printf "(%s or on (namespace, service) %s) and on (namespace, service) (%[2]s and %[3]s)" $application $isDown $staysDown }}
 
 {{- /*
-The nodes that have failed in the last 15 minutes. A node that loses its network reports all the others, so a report
-that no other speaker confirms is ignored if its reporter is known to have failed.
+The nodes that have failed in the last 15 minutes. A node that reaches only its gateway reports all the others, so a
+report that no other speaker confirms is ignored if its reporter is known to have failed.
 */}}
 {{- $failures := printf "herald_node_failure_age_seconds{%s}" $own }}
 {{- $failedReporters := printf "label_replace(count by (namespace, node) (%s) > 1, \"reporter\", \"$1\", \"node\", \"(.+)\")" $failures }}

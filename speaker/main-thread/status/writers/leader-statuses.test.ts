@@ -12,6 +12,7 @@ const namespace = "metallb-system";
 const SERVICE = "default/svc1";
 const address = {
   sinceUnixMs: Date.UTC(2026, 0, 1),
+  isConfirmed: true,
   reason: "FirstInRank",
   interfaces: [
     { name: "eth1", index: 3, mac: "02:00:00:00:00:02", usable: true },

@@ -50,6 +50,11 @@ export interface LedAddress {
   readonly sinceUnixMs: number;
   /** Why this node got the address. */
   readonly reason: LeadReason;
+  /**
+   * False if this node has taken the address during an isolation that still lasts. The previous
+   * leader may be fine, so its status stays, and this node's status has no reason.
+   */
+  readonly isConfirmed: boolean;
   readonly interfaces: readonly Pick<NetworkInterface, "name" | "mac">[];
 }
 
@@ -67,6 +72,8 @@ export class LeaderStatuses {
   readonly #clock: Clock;
   /** The history of other nodes' objects, by Service ("namespace/name"). */
   readonly #otherLeaders = new Map<string, OtherLeaderObjects>();
+  /** The Services for which this node deletes the objects of other nodes. */
+  readonly #confirmed = new Set<string>();
   /** The ServiceL2Statuses of all nodes. */
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
 
@@ -82,16 +89,17 @@ export class LeaderStatuses {
    */
   setLeading(service: string, leading: LedService | undefined): void {
     const own = objectName("l2", this.#node, service);
-    const hasLed = this.leads(service);
+    const wasConfirmed = this.#confirmed.delete(service);
+    if (leading?.address.isConfirmed === true) this.#confirmed.add(service);
     this.#statuses.set(
       own,
       leading === undefined ? undefined : statusOf(this.#node, service, leading),
     );
-    if (hasLed === this.leads(service)) return;
+    if (wasConfirmed === this.#confirmed.has(service)) return;
     this.#otherLeaders.delete(service);
     for (const { metadata } of this.#found.objectsOf(service)) {
       if (metadata.name === own) continue;
-      if (hasLed) this.#statuses.cancelCorrection(metadata.name);
+      if (wasConfirmed) this.#statuses.cancelCorrection(metadata.name);
       else this.#statuses.correct(metadata.name, 0);
     }
   }
@@ -123,7 +131,7 @@ export class LeaderStatuses {
     if (service === undefined) return;
     const { name } = change.object.metadata;
     const own = objectName("l2", this.#node, service);
-    if (name === own || change.kind === "updated" || !this.leads(service)) return;
+    if (name === own || change.kind === "updated" || !this.#confirmed.has(service)) return;
     const now = this.#clock.now();
     const others = this.#otherLeaders.get(service) ?? { count: 0, changedAt: now };
     this.#otherLeaders.set(service, others);
@@ -148,7 +156,7 @@ function statusOf(
     // As in MetalLB, a status without this field means that the node answers on all interfaces.
     interfaces: isRestricted ? interfaces.map(({ name }) => ({ name })) : null,
     since: rfc3339Seconds(address.sinceUnixMs),
-    reason: address.reason,
+    reason: address.isConfirmed ? address.reason : null,
     mac: interfaces[0]?.mac ?? null,
   });
 }
