@@ -33,7 +33,11 @@ function problemsOf(
   expected: ExpectedState = {},
 ): string {
   const results = new Map([[reported.service, served]]);
-  return checkReportedState({ services: [reported], findings: [] }, results, expected).join("\n");
+  return checkReportedState(
+    { services: [reported], findings: [], incidents: [] },
+    results,
+    expected,
+  ).join("\n");
 }
 
 describe("the reported state of a Service", () => {
@@ -87,6 +91,7 @@ describe("a warning NodeDown about node1", () => {
   const reported: ReportedState = {
     services: [],
     findings: [{ severity: "warning", reason: "NodeDown", subject, message: "", nextStep: "" }],
+    incidents: [],
   };
 
   test.each<[ExpectedState, number]>([

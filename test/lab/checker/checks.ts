@@ -2,6 +2,7 @@
  * Compares the state that Herald reports with what a client sees. These functions are pure:
  * `checker.ts` collects their input in a lab.
  */
+import type { Incident } from "../../../cli/page/model/incidents.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 
@@ -44,6 +45,8 @@ export interface ReportedState {
   readonly services: readonly ReportedService[];
   /** The problems that `kubectl herald doctor` lists. */
   readonly findings: readonly Problem[];
+  /** The failover history of the live map. */
+  readonly incidents: readonly Incident[];
 }
 
 /** How many of the client's connections to a Service work. */

@@ -69,7 +69,7 @@ async function readReportedState(): Promise<ReportedState> {
         awaitsTest: reportIn(status.services)?.awaitsTest === true,
       };
     });
-  return { services, findings: doctor.findings };
+  return { services, findings: doctor.findings, incidents: page.incidents };
 }
 
 function summaryOf(report: SourceReport | undefined): SourceReport | null {

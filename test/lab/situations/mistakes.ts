@@ -88,6 +88,7 @@ export const MISTAKES: readonly Situation[] = [
   {
     name: "new-node-address",
     title: "A node gets another IP address from DHCP",
+    mayBeNamedDead: ["node2"],
     mayCut: { through: ["node2"] },
     services: { ipv4Only: true },
     fault: (fixture) => replaceAddress(fixture, "node2", "172.20.0.52"),
@@ -97,6 +98,7 @@ export const MISTAKES: readonly Situation[] = [
   {
     name: "remote-node",
     title: "A control plane node is in another network, and reaches only the API server",
+    mayBeNamedDead: ["node1"],
     services: { count: 10, ipv4Only: true },
     async earlyFault(fixture) {
       fixture.onUndo(() => fixture.lab.kubectl(["label", "node", "node1", `${EXCLUDE_LABEL}-`]));

@@ -82,6 +82,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "partition",
     title: "The leader is cut off from all other hosts",
+    mayBeNamedDead: "busiest node",
     mayCut: "busiest node",
     // The finding isn't NodeDown, because the lab's kubelet doesn't use the switch, and so keeps
     // renewing the node's Lease.
@@ -91,6 +92,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "healed-partition",
     title: "A partition heals, and then the node on the router's side loses power",
+    // No node is isolated, so each side reports the other.
+    mayBeNamedDead: "all",
     mayCut: "all",
     findings: ["warning NodeDown"],
     async fault(fixture) {
@@ -116,6 +119,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-nothing",
     title: "The leader sends, but receives nothing",
+    mayBeNamedDead: "busiest node",
     // A node that receives nothing announces all VIPs once, and their leaders correct that a moment
     // later. So any connection can break.
     mayCut: "all",
@@ -129,6 +133,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   {
     name: "receives-no-ip",
     title: "The leader receives ARP, but no IP packets",
+    // The leader hears the gateway, so it isn't isolated, and reports the others too.
+    mayBeNamedDead: "all",
     mayCut: "busiest node",
     findings: ["warning NodeUnreachable"],
     async fault(fixture) {

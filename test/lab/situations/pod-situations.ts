@@ -46,6 +46,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pause",
     title: "A node with one of two pods pauses for 2 s",
+    mayBeNamedDead: ["node1"],
     mayCut: { through: ["node1"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
@@ -55,6 +56,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pauses-in-turn",
     title: "The nodes of both pods pause for 2 s in turn",
+    mayBeNamedDead: ["node1", "node2"],
     mayCut: { through: ["node1", "node2"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
@@ -68,6 +70,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "pause-then-power-loss",
     title: "The node of one pod pauses for 2 s, and then that of the other loses power",
+    mayBeNamedDead: ["node1"],
     mayCut: "all",
     findings: ["warning NodeDown"],
     services: { ipv4Only: true, spec: { selector } },
@@ -82,6 +85,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
   {
     name: "local-pause",
     title: "The only node that may announce a `Local` Service pauses for 2 s",
+    mayBeNamedDead: ["node1"],
     services: {
       ipv4Only: true,
       spec: LOCAL_PODS,

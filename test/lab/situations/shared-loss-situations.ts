@@ -3,14 +3,14 @@
  * than the leader, so each VIP must stay where its open connections are.
  */
 import assert from "node:assert/strict";
-import { hostsOf } from "../../../lab/cluster/hosts.ts";
+import { CONTROL_HOST, hostsOf } from "../../../lab/cluster/hosts.ts";
 import { reconfigureHost } from "../../../lab/cluster/topology.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { READY_ANNOTATION } from "../../../lab/kubelet/pods.ts";
 import { pause } from "../../../lab/poll.ts";
 import { HANDOVER_MS } from "../../../speaker/election/timing.ts";
 import { cachedHosts, resolve } from "./client/wire.ts";
-import { nftSet } from "./fixture/faults.ts";
+import { type EndFault, nftSet } from "./fixture/faults.ts";
 import { SETUP_MS, type SituationFixture } from "./fixture/fixture.ts";
 import { addSecondNetwork } from "./fixture/networks.ts";
 import { WEB } from "./fixture/testbed.ts";
@@ -27,6 +27,25 @@ const SILENCE_SECONDS = 30;
 export const SHARED_LOSS_SITUATIONS: readonly Situation[] = [
   clientsSwitch("clients-switch", "The clients' switch reboots, and its ports return 2 s apart"),
   clientsSwitch("clients-switch-named", "The switch of a named interface reboots", ["lan"]),
+  {
+    name: "nodes-switch",
+    title: "The nodes' switch reboots, and the port of the leader of `Local` Services is late",
+    services: { ipv4Only: true, spec: LOCAL_PODS },
+    silenceSeconds: SILENCE_SECONDS,
+    network: runPods,
+    untilReady: (fixture) => moveVipsTo(fixture, "node2"),
+    async fault(fixture) {
+      const forwardOthers = await blockPorts(fixture, fixture.lab.nodes);
+      const forwardLeader = await blockPorts(fixture, ["node2"]);
+      // After 4 s, each node declares the others down, and takes all VIPs.
+      await pause(6_000);
+      await forwardOthers();
+      // This time is enough for the controller to mark the leader's pod.
+      await pause(1_500);
+      await forwardLeader();
+    },
+    watchSeconds: 3,
+  },
   {
     name: "dhcp-switch",
     title: "The nodes' switch reboots, and they lose their IP addresses until DHCP answers",
@@ -103,6 +122,17 @@ function clientsSwitch(name: string, title: string, interfaces: string[] = []): 
       ),
     watchSeconds: 3,
   };
+}
+
+/**
+ * Blocks the ports of these nodes, as spanning tree does. They still reach the API server, as a
+ * control plane node does, so whatever they report has its effect at once.
+ */
+function blockPorts(fixture: SituationFixture, nodes: readonly string[]): Promise<EndFault> {
+  return fixture.filter([
+    `iifname ${nftSet(nodes)} oifname != ${CONTROL_HOST} drop`,
+    `oifname ${nftSet(nodes)} iifname != ${CONTROL_HOST} drop`,
+  ]);
 }
 
 function setPorts(ports: readonly string[], state: "up" | "down"): string[] {

@@ -32,6 +32,8 @@ const TESTED_ELSEWHERE = [
   "pause",
   "stuck-upgrade",
   "stalling-survivors",
+  // In the situations clients-switch and two-interfaces.
+  "clients-switch-named",
 ];
 /**
  * The BGP situations of `make test-e2e`: two faults of a node, a reset by the router, and a reset
