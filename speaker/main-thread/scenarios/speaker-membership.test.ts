@@ -389,8 +389,7 @@ describe("Speaker and the other speakers", () => {
       'herald_node_failure_age_seconds{node="node2",reporter="node1"} 5',
     ]);
     expect(await failuresAt("node2")).toEqual([]);
-    // The speaker of a cordoned node may be the only one that is left to report a failure.
-    expect(await failuresAt("node3")).toHaveLength(1);
+    expect(await failuresAt("node3")).toEqual([]);
 
     await clock.advance(3_600_000);
     expect(await failuresAt("node1")).toEqual([]);

@@ -49,8 +49,10 @@ export class NodeFailures {
 
   onThreadMessage(message: FromPacketThread): void {
     if (message.kind !== "nodeDown" || message.neverHeard) return;
-    const { clock, isCordoned } = this.#options;
-    if (isCordoned(message.node)) return;
+    const { clock, node, isCordoned } = this.#options;
+    // If this node is unplugged for maintenance, but hears its gateway in another network, it isn't
+    // isolated, and all the others look down to it.
+    if (isCordoned(message.node) || isCordoned(node)) return;
     this.#forgetOld();
     this.#failedAt.set(message.node, clock.now());
   }
