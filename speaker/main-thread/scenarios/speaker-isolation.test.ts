@@ -3,7 +3,7 @@
  * decides, and the reports of "b" go to the main thread of a speaker.
  */
 import { expect, onTestFinished, test } from "vitest";
-import { serviceL2Statuses, speakerStatuses } from "../../../lib/kube/objects.ts";
+import { nodes, serviceL2Statuses, speakerStatuses } from "../../../lib/kube/objects.ts";
 import { type SpeakerStatus, speakerStatusOf } from "../../../lib/status/speaker-status.ts";
 import { FakeCluster } from "../../election/cluster-fake.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
@@ -29,6 +29,7 @@ class LastNode {
     for (const other of cluster.speakers.keys()) if (other !== node) await stop(other);
     onTestFinished(() => stop(node));
     last.#node = node;
+    cluster.api.put(nodes, { metadata: { name: "a" } });
     election.isolate("b").hasGateway = false;
     await last.pass(5);
     return last;
