@@ -1,4 +1,5 @@
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { PATIENCE_MS } from "./test/patience.ts";
 
 /**
@@ -16,7 +17,7 @@ const FILES = {
     "test/lab/speaker-layer2/ndp.test.ts",
     "test/lab/bgp/bfd.test.ts",
   ],
-  /** The longest lab file. In `lab`, it would start last, because its source is short. */
+  /** The longest lab file. It mostly waits, so it runs beside the workers of `lab`. */
   situations: ["test/lab/situations/situations.test.ts"],
   /** Kubernetes in network namespaces. The other files in test/lab/ are unit tests. */
   lab: ["test/lab/!(checker)/**/*.test.ts", "test/lab/lab.test.ts"],
@@ -73,8 +74,21 @@ const ON_LAB = { ...ON_CLUSTER, maxWorkers: 3 };
 // All files share one cluster.
 const ON_KIND = { ...ON_CLUSTER, maxWorkers: 1, globalSetup: "test/kind/global-setup.ts" };
 
+/**
+ * Vitest starts the files with the longest source first. Those in test/lab/situations/ are short,
+ * but run for minutes, so at the end they would run alone while the cores are idle.
+ */
+class SituationsFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rankOf = ({ moduleId }: TestSpecification): number =>
+      moduleId.includes("/test/lab/situations/") ? 0 : 1;
+    return (await super.sort(files)).toSorted((a, b) => rankOf(a) - rankOf(b));
+  }
+}
+
 const config = defineConfig({
   test: {
+    sequence: { sequencer: SituationsFirst },
     projects: [
       // With isolation, loading the modules for each file would take longer than the tests.
       { test: { ...filesOf("unit"), ...WITHOUT_CLUSTER, isolate: false } },
