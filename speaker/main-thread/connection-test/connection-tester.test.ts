@@ -234,6 +234,21 @@ test("an isolated speaker reports no failure, and tests soon afterwards", async 
   expect(fixture.patches).toBe(1);
 });
 
+test("a Service that no speaker took for its first test is tested soon", async () => {
+  const fixture = new TesterFixture();
+  const setLeader = (state: "alive" | "down", before: "alive" | "down"): void => {
+    for (const tester of fixture.testers.slice(1)) {
+      tester.onThreadMessage({ kind: "member", node: "node1", state, before });
+    }
+  };
+  setLeader("down", "alive");
+  await fixture.pass(3_000);
+  expect(fixture.tests).toEqual([]);
+  setLeader("alive", "down");
+  await fixture.pass(25_000);
+  expect(fixture.patches).toBe(1);
+});
+
 test("a result says whether its test came from another subnet", async () => {
   const fixture = new TesterFixture();
   const status = (): unknown => fixture.client.peekAll(serviceL2Statuses)[0]?.status;

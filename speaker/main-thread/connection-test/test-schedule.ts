@@ -33,8 +33,11 @@ const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as
 /**
  * Time to the next test after a failure, which often ends without a change in the cluster: an
  * application starts to listen, or kube-proxy catches up. A new failure is the most likely to end.
+ *
+ * `noResult` is for a Service whose first test this speaker has left to another. Right after a
+ * fault, the speakers can disagree about who is alive, so that none of them takes that test.
  */
-const RETRY_MS = { newFailure: 5_000, sameFailure: 30_000 } as const;
+const RETRY_MS = { newFailure: 5_000, noResult: 15_000, sameFailure: 30_000 } as const;
 /**
  * A Service with up to this many ports is tested at the regular interval. One with twice as many is
  * tested half as often, and so on, so that it costs no more than a few other Services.
@@ -96,7 +99,7 @@ export class TestSchedule {
     if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
   }
 
-  /** Schedules an early test of a Service whose test has just failed. */
+  /** Schedules an early test of a Service whose test has just failed, or hasn't run. */
   retry(service: string, kind: keyof typeof RETRY_MS): void {
     // If all Services fail, retries use at most half of the rate, so that new Services don't wait.
     const testAllMs = (this.#cluster.statuses.size * 1000) / PORTS_PER_SECOND;
