@@ -37,7 +37,9 @@ function commit(): string {
           "--",
           ".",
           ":!bench/results.jsonl",
-          ":!docs/contributing/benchmarks.md",
+          // Each benchmark rewrites pages, which says nothing about the code of the next one.
+          ":!README.md",
+          ":!docs",
         ],
         { cwd: root, encoding: "utf8" },
       ) !== "";
