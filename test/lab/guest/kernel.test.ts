@@ -79,8 +79,10 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     return (await lab().exec(CLIENT, arping)).stdout;
   }
 
-  const untilLeads = (node: string, name: Name): Promise<void> =>
-    until(`${node} to lead ${name}`, async () => assert.equal(await leaderOf(lab(), name), node));
+  const untilLeads = (node: string | undefined, name: Name): Promise<void> =>
+    until(`${node ?? "no node"} to lead ${name}`, async () =>
+      assert.equal(await leaderOf(lab(), name), node),
+    );
 
   async function untilConnects(name: Name): Promise<void> {
     for (const address of VIPS[name]) {
@@ -206,7 +208,13 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     });
 
     test("is named in an event, in the condition, and by doctor", async () => {
+      // A speaker listens for only 0.1 s before it takes a VIP, and the emulated kernel can take
+      // longer to reply. So node2 takes the VIP anew for each attempt.
       await until("the event", async () => {
+        await advertise("web", { nodeSelectors: [nodeNamed("none")] });
+        await untilLeads(undefined, "web");
+        await advertise("web", { nodeSelectors: [nodeNamed("node2")] });
+        await untilLeads("node2", "web");
         const events = await eventsOf(lab(), "web");
         assert.match(events.join("\n"), /UnexpectedARPReply .* node node1 .*strictARP/);
       });
