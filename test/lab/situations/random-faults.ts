@@ -98,6 +98,10 @@ interface Step {
   readonly nodes: readonly string[];
 }
 
+function nodesOf(steps: readonly Step[], fault: string): readonly string[] {
+  return steps.find(({ name }) => name === fault)?.nodes ?? [];
+}
+
 /** Whether some node is eligible and has no fault, so that the client must be served. */
 function leavesOneNode(steps: readonly Step[]): boolean {
   const isIntact = (node: string): boolean =>
@@ -119,10 +123,9 @@ function leavesTester(steps: readonly Step[]): boolean {
  * that have announced their restart don't count.
  */
 function partitionsMajority(steps: readonly Step[]): boolean {
-  const nodesOf = (fault: string): readonly string[] =>
-    steps.find(({ name }) => name === fault)?.nodes ?? [];
-  const voters = nodeNames(NODES).filter((node) => !nodesOf("SIGTERM").includes(node));
-  return 2 * voters.filter((node) => nodesOf("partition").includes(node)).length > voters.length;
+  const voters = nodeNames(NODES).filter((node) => !nodesOf(steps, "SIGTERM").includes(node));
+  const partitioned = voters.filter((node) => nodesOf(steps, "partition").includes(node));
+  return 2 * partitioned.length > voters.length;
 }
 
 /** A node without the API server can take VIPs, but can't report that it announces them. */
@@ -137,11 +140,16 @@ function cutRuleOf(steps: readonly Step[], mode: Mode): CutRule {
   const receivesNothing = mode === "layer2" && steps.some(({ name }) => name === "no reception");
   const losesSplitBrain = mode === "layer2" && partitionsMajority(steps);
   if (receivesNothing || losesSplitBrain || !leavesOneNode(steps)) return { mayCut: "all" };
-  const through = steps
+  const harmed = steps
     .filter(({ name }) => !HARMLESS[mode].includes(name))
     .flatMap(({ name, nodes }) =>
       nodeNames(NODES).filter((node) => nodes.includes(node) !== (name === "node selector")),
     );
+  // A crash is harmless only if a new speaker takes over in time, and that needs the API server.
+  const cannotRestart = nodesOf(steps, "SIGKILL").filter((node) =>
+    nodesOf(steps, "no API server").includes(node),
+  );
+  const through = [...harmed, ...cannotRestart];
   return { mayCut: through.length > 0 ? { through } : "none" };
 }
 
