@@ -11,10 +11,11 @@ import { createServer } from "node:http";
 import { type AddressInfo, isIPv6 } from "node:net";
 import { createInterface } from "node:readline";
 
-/** A command for this server: the complete list of endpoints to serve from now on. */
+/**
+ * A command for this server: the complete list of endpoints to serve from now on. The server prints
+ * a line when it has opened them.
+ */
 export interface BackendCommand {
-  /** The number of the command. The server prints it when it has opened all endpoints. */
-  readonly sequence: number;
   readonly endpoints: readonly BackendEndpoint[];
 }
 
@@ -63,7 +64,7 @@ async function handleCommand(command: BackendCommand): Promise<void> {
     }
   }
   await Promise.all([...open.values()].map((served) => served.settled));
-  console.log(command.sequence);
+  console.log("listening");
 }
 
 function keyOf(endpoint: BackendEndpoint): string {

@@ -98,7 +98,7 @@ export class CniPods implements NodePods {
     const endpoints = addresses.flatMap((address) =>
       ports.map((port) => ({ ...port, pod, node, address })),
     );
-    const command: BackendCommand = { sequence: 1, endpoints };
+    const command: BackendCommand = { endpoints };
     const server = spawnBackendServer(this.#processes, pod, this.#namespaceOf(uid));
     server.stdin.write(`${JSON.stringify(command)}\n`);
     await once(server.stdout, "data", { signal: AbortSignal.timeout(60_000) });

@@ -228,7 +228,8 @@ class KubeletSimulator {
     const program = programOf(pod, this.#heraldFolder);
     if (program === undefined) await this.#serve(uid, pod, pod.spec.nodeName);
     else if (!(await this.#runProgram(uid, pod, reporter.host, program))) return;
-    await this.#report(uid, pod, reporter.host);
+    // The node may have lost power while the pod was starting.
+    if (reporter.online) await this.#report(uid, pod, reporter.host);
   }
 
   async #bind(uid: string, pod: Pod): Promise<void> {

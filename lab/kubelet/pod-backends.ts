@@ -1,9 +1,4 @@
-import {
-  type ChildProcess,
-  type ChildProcessWithoutNullStreams,
-  execFile,
-  spawn,
-} from "node:child_process";
+import { type ChildProcessWithoutNullStreams, execFile, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -13,6 +8,7 @@ import { nsenterArgv, type ProcessTable } from "../cluster/processes.ts";
 import { podsHost } from "../cluster/topology.ts";
 import { NODE } from "../programs.ts";
 import type { BackendEndpoint, BackendCommand } from "./backend-server.ts";
+import { grantCpuRequest } from "./pod-program.ts";
 
 const run = promisify(execFile);
 
@@ -22,9 +18,6 @@ const run = promisify(execFile);
  */
 const FIRST_POD = 2;
 const LAST_POD = 253;
-
-/** After this time, a pod counts as Ready even if it doesn't listen yet. */
-const LISTEN_BUDGET_MS = 5000;
 
 /** The ports on which a pod listens. */
 export type PodPorts = readonly { readonly port: number; readonly protocol: "TCP" | "UDP" }[];
@@ -42,6 +35,13 @@ interface Placed {
   readonly ports: PodPorts;
 }
 
+/** The running server of a node's pods. */
+interface BackendServer {
+  readonly child: ChildProcessWithoutNullStreams;
+  /** Yields a line for each command that the server has carried out, and ends with the server. */
+  readonly confirmations: AsyncIterator<string>;
+}
+
 /**
  * Starts the server that answers for application pods, in a network namespace. Its record and its
  * log have the name `backend-OWNER`, where the owner is a node or a pod.
@@ -53,12 +53,17 @@ export function spawnBackendServer(
 ): ChildProcessWithoutNullStreams {
   const name = `backend-${owner}`;
   const argv = [NODE, join(import.meta.dirname, "backend-server.ts")];
-  const child = spawn("nsenter", nsenterArgv(namespace, argv));
+  // The server needs a session of its own to get its CPU request. Without the request, a busy
+  // machine pauses it until its UDP sockets overflow.
+  const child = spawn("nsenter", nsenterArgv(namespace, argv), { detached: true });
   child.stderr.on("data", (text) => appendFileSync(processes.logPath(name), String(text)));
   // Writing to a killed server fails here. Its exit is handled separately.
   child.stdin.on("error", () => undefined);
   child.on("error", () => undefined);
-  if (child.pid !== undefined) processes.register(name, child.pid, argv);
+  if (child.pid !== undefined) {
+    processes.register(name, child.pid, argv);
+    grantCpuRequest(child.pid);
+  }
   return child;
 }
 
@@ -71,9 +76,7 @@ export class PodBackends {
   readonly #host: Host;
   readonly #processes: ProcessTable;
   readonly #placed = new Map<string, Placed>();
-  readonly #waiting = new Map<number, () => void>();
-  #server: ChildProcess | undefined;
-  #sequence = 0;
+  #server: BackendServer | undefined;
   #last: Promise<void> = Promise.resolve();
   #powered = true;
 
@@ -144,30 +147,22 @@ export class PodBackends {
   async #sendEndpoints(): Promise<void> {
     if (!this.#powered || (!this.#server && this.#placed.size === 0)) return;
     this.#server ??= this.#startServer();
-    this.#sequence += 1;
-    const command: BackendCommand = { sequence: this.#sequence, endpoints: this.#endpoints() };
-    const served = new Promise<void>((resolve) => this.#waiting.set(command.sequence, resolve));
-    this.#server.stdin?.write(`${JSON.stringify(command)}\n`);
-    const budget = setTimeout(() => this.#settle(command.sequence), LISTEN_BUDGET_MS);
-    await served;
-    clearTimeout(budget);
+    const command: BackendCommand = { endpoints: this.#endpoints() };
+    this.#server.child.stdin.write(`${JSON.stringify(command)}\n`);
+    // As with a readiness probe, a pod isn't Ready until it listens, however busy the machine is.
+    await this.#server.confirmations.next();
   }
 
-  #settle(sequence: number): void {
-    this.#waiting.get(sequence)?.();
-    this.#waiting.delete(sequence);
-  }
-
-  #startServer(): ChildProcess {
+  #startServer(): BackendServer {
     const { name } = this.#host;
     const child = spawnBackendServer(this.#processes, name, namespaceOf(this.#lab, podsHost(name)));
-    createInterface({ input: child.stdout }).on("line", (line) => this.#settle(Number(line)));
+    const confirmations = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
     child.on("exit", () => {
-      if (this.#server !== child) return;
+      if (this.#server?.child !== child) return;
       this.#server = undefined;
       setTimeout(() => void this.#serialize(() => this.#sendEndpoints()), 500);
     });
-    return child;
+    return { child, confirmations };
   }
 
   #endpoints(): BackendEndpoint[] {

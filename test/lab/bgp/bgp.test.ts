@@ -201,7 +201,9 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             replicas: 1,
             udp: true,
             externalTrafficPolicy: "Local",
-            preStopSeconds: 3,
+            // The only pod must serve until its replacement is ready and the router has changed the
+            // route. On a busy machine, that takes about 5 s.
+            preStopSeconds: 10,
           }),
         );
         const address = await expectAddress(lab(), "mover");
