@@ -21,7 +21,7 @@ import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 import { alertRules, scrapeJobOfGuide } from "../../chart/monitoring.ts";
 import { withSkipReason } from "../../skip-reason.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { app, service } from "../walkthrough/manifests.ts";
+import { app, PRE_STOP_SECONDS, service } from "../walkthrough/manifests.ts";
 import { patch, replaceSpeaker, sessions } from "./resources.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters } from "./routers.ts";
 import { testSessionKinds } from "./session-kinds.ts";
@@ -201,9 +201,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             replicas: 1,
             udp: true,
             externalTrafficPolicy: "Local",
-            // The only pod must serve until its replacement is ready and the router has changed the
-            // route. On a busy machine, that takes about 5 s.
-            preStopSeconds: 10,
+            preStopSeconds: PRE_STOP_SECONDS,
           }),
         );
         const address = await expectAddress(lab(), "mover");

@@ -20,7 +20,7 @@ import { pause } from "../../../lab/poll.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { Bird, nextHops } from "../bgp/routers.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { deployment, service } from "../walkthrough/manifests.ts";
+import { deployment, PRE_STOP_SECONDS, service } from "../walkthrough/manifests.ts";
 
 type Vips = readonly [ipv4: string, ipv6: string];
 
@@ -47,8 +47,8 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
     eventually(assertion, { ...WITHIN, what });
 
   /** Runs the application's only pod on this host, by a rolling update if it has one. */
-  async function runOn(name: App, nodeName: string): Promise<void> {
-    await lab().apply(deployment({ name, nodeName, replicas: 1, udp: true, preStopSeconds: 3 }));
+  async function runOn(name: App, nodeName: string, preStopSeconds = 3): Promise<void> {
+    await lab().apply(deployment({ name, nodeName, replicas: 1, udp: true, preStopSeconds }));
     await lab().kubectl(["rollout", "status", `deployment/${name}`]);
   }
 
@@ -108,7 +108,7 @@ describeOnLab("applications that share an IP", OPTIONS, (lab) => {
 
   test("the VIP follows the Local pod, and no update disturbs the other Service", async () => {
     await configureLayer2();
-    await Promise.all([runOn("git", "node2"), runOn("ingress", "node1")]);
+    await Promise.all([runOn("git", "node2"), runOn("ingress", "node1", PRE_STOP_SECONDS)]);
     await expose("git", ON_LINK);
     await expose("ingress", ON_LINK);
     await untilServed("git", ON_LINK);

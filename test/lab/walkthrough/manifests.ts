@@ -11,6 +11,12 @@ export const POOL_FILE = new URL("./pool.yaml", import.meta.url);
  */
 export const RESOURCES = { requests: { cpu: "200m" } } as const;
 
+/**
+ * The `preStop` sleep of a pod that must serve until its traffic has moved to another node. On a
+ * busy machine, that can take more than 5 s.
+ */
+export const PRE_STOP_SECONDS = 10;
+
 /** Describes a test application: a Deployment of web servers, and its LoadBalancer Service. */
 export interface AppOptions {
   readonly name: string;
