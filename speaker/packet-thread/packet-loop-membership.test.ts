@@ -381,12 +381,15 @@ describe("while datagrams wait", () => {
     expect(story.at(-1)).toBe("timeout");
   });
 
-  test("after a pause, a leader doesn't answer before the timeout that deposes it", () => {
+  test.each([
+    ["during the wait", () => (sleepMs = 5_000)],
+    ["in Node's event loop", () => (now += 5_000)],
+  ])("after a pause %s, a leader doesn't answer before it's deposed", (_where, pause) => {
     conclude(led);
     sentFrames();
     sendRequest();
     elector.script.set("timeout", [lost]);
-    sleepMs = 5_000;
+    pause();
     for (let iteration = 0; iteration < 3; iteration++) loop.runIteration();
     electionIo.flood = undefined;
     loop.runIteration();
