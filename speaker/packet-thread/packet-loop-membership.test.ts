@@ -385,7 +385,12 @@ describe("while datagrams wait", () => {
     ["during the wait", () => (sleepMs = 5_000)],
     ["in Node's event loop", () => (now += 5_000)],
   ])("after a pause %s, a leader doesn't answer before it's deposed", (_where, pause) => {
+    // The datagrams arrive during the pause.
+    electionIo.flood = undefined;
     conclude(led);
+    elector.script.delete("datagram");
+    electionIo.flood = datagram();
+    elector.deadline = now;
     sentFrames();
     sendRequest();
     elector.script.set("timeout", [lost]);
