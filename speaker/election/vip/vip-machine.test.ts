@@ -337,7 +337,7 @@ describe("a leader", () => {
     const event = { kind: "otherAnnouncerSeen", mac: macOf("b") } as const;
     const probed = evaluate(react(leader, event).state, {});
     expect(probed.action).toBe("probe");
-    expect(deadlineOf(react(probed.state, event, {}, 1_001).state)).toBe(leader.refreshAt);
+    expect(react(probed.state, event, {}, 1_001).state).toMatchObject({ probeAt: undefined });
   });
 
   test("15. probes at once when another leader announces, and remembers its MAC address", () => {
@@ -367,8 +367,37 @@ describe("a leader", () => {
     const event = { kind: "otherAnnouncerSeen" } as const;
     const state = { ...leader, defendedAt: 1_000 };
     expect(react(leader, event)).toEqual({ state, action: "announce" });
-    expect(react(state, event, {}, 3_999)).toEqual({ state });
+    expect(react(state, event, {}, 3_999)).toEqual({ state: { ...state, refreshAt: 4_000 } });
     expect(react(state, event, {}, 4_000).action).toBe("announce");
+  });
+
+  test.each([
+    [1_500, 4_000],
+    [3_900, 4_900],
+  ])("17. a defense that is deferred at %d ms also waits for a member's claims", (now, at) => {
+    const event = { kind: "otherAnnouncerSeen", mac: macOf("b") } as const;
+    const next = react({ ...leader, defendedAt: 1_000 }, event, { mayLoseTo: () => true }, now);
+    expect(next.action).toBeUndefined();
+    expect(next.state).toMatchObject({ refreshAt: at });
+  });
+
+  test("17. a host that keeps announcing causes one defense and one refresh in 3 s", () => {
+    let state: VipState = leader;
+    const sent: string[] = [];
+    for (let now = 1_000; now < 10_000; now += 100) {
+      for (const kind of ["evaluate", "otherAnnouncerSeen"] as const) {
+        const next = react(state, { kind }, {}, now);
+        state = next.state;
+        if (next.action !== undefined) sent.push(`${next.action} ${now}`);
+      }
+    }
+    expect(sent).toEqual([
+      "announce 1000",
+      "refresh 4000",
+      "announce 4000",
+      "refresh 7000",
+      "announce 7000",
+    ]);
   });
 });
 

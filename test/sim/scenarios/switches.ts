@@ -245,6 +245,29 @@ const partlyNamed: Scenario = {
   },
 };
 
+const twoQuickOutages: Scenario = {
+  name: "the router follows a preferred node that returns from two outages within 3 s",
+  seeds: [1],
+  run(...run) {
+    const fixture = withTwoInterfaces(run, "192.0.2.");
+    const { cluster } = fixture;
+    const leader = fixture.anyLeader();
+    // The frames about this VIP keep the node from being isolated during its second outage.
+    const address = `${SECOND.prefix}100`;
+    cluster.api.upsert({ address, group: address, candidates: fixture.everyone() }, cluster.now);
+    fixture.prefer(leader);
+    fixture.run(5_000);
+    const leaderMac = cluster.network.cachedMac(cluster.gateway, "192.0.2.100");
+    const plugIn = faults.unplug(cluster, leader, { uplink: true });
+    fixture.run(2_800);
+    plugIn();
+    fixture.run(180);
+    faults.breakPort(cluster, leader, { network: FIRST_INTERFACE, noCarrierMs: 2_000 });
+    fixture.run(5_000);
+    assert.equal(cluster.network.cachedMac(cluster.gateway, "192.0.2.100"), leaderMac);
+  },
+};
+
 const networkRemoved: Scenario = {
   name: "preferences count again five minutes after all nodes have lost the VIPs' network",
   seeds: [1],
@@ -274,5 +297,6 @@ export const switchScenarios: readonly Scenario[] = [
   ...floods,
   preferredWithoutLink,
   partlyNamed,
+  twoQuickOutages,
   networkRemoved,
 ];
