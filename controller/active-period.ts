@@ -33,6 +33,7 @@ export class ActivePeriod {
       pools: controller.pools,
       nodes: controller.nodes,
       speakerStatuses: controller.speakerStatuses,
+      refusals: controller.refusals,
       isBusy: () => controller.isBusy,
     });
     if (options.layer2Addresses === undefined) return;

@@ -39,6 +39,7 @@ import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 import type { SpeakerStatus } from "../../lib/status/speaker-status.ts";
 import { BACKLOG_MS, TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";
 import { AnnouncedReporter, MAX_DELAY_MS } from "./announced-reporter.ts";
+import { RefusalReporter } from "./refusal-reporter.ts";
 
 const namespace = "metallb-system";
 const WEB = { namespace: "default", name: "web" };
@@ -48,6 +49,7 @@ class ReporterFixture {
   readonly client = new FakeKubeClient();
   readonly clock = new FakeClock();
   isBusy = false;
+  refused: string[] = [];
   /** Type, reason and message of each event. */
   readonly events: string[] = [];
   /** The informers of the controller. */
@@ -74,6 +76,12 @@ class ReporterFixture {
           this.events.push(`${type} ${reason}: ${message}`);
         },
       },
+      refusals: new RefusalReporter({
+        clock,
+        services: shared.services,
+        recorder: { event: () => {} },
+        onChange: (refused) => (this.refused = refused.map((each) => each.service)),
+      }),
       isBusy: () => this.isBusy,
     });
     for (const name of ["node1", "node2", "node3"]) {
@@ -500,4 +508,14 @@ describe("a VIP without a leader", () => {
     await fixture.pass(10_000);
     expect(fixture.condition).toMatch(/^False NoSpeaker: /);
   });
+});
+
+test("reports a refused condition until the Service no longer needs it", async () => {
+  const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
+  await begin(({ client }) => client.failNext({ verb: "patch", error, times: Infinity }));
+  await fixture.pass(600_000);
+  expect(fixture.refused).toEqual(["default/web"]);
+  fixture.client.put(services, { metadata: WEB, spec: { type: "ClusterIP" } });
+  await fixture.pass(10);
+  expect(fixture.refused).toEqual([]);
 });

@@ -2,6 +2,7 @@
  * The ConfigurationState of one program, as MetalLB's tools read it: whether the program accepts
  * the newest configuration, and if not, why.
  */
+import { isDeepStrictEqual } from "node:util";
 import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
@@ -18,6 +19,8 @@ const MAX_SUMMARY = 4_096;
  * write loop with another program that edits the object.
  */
 const REWRITE_MS = 1_000;
+/** Changes of the refused Services within this time become one write (milliseconds). */
+const GATHER_MS = 1_000;
 const KEY = "state";
 
 /** Which ConfigurationState a `ConfigurationStateWriter` writes, and the client that it uses. */
@@ -57,6 +60,7 @@ export class ConfigurationStateWriter {
   /** Time of the last change between valid and invalid. */
   #sinceWallMs = 0;
   #hasWrittenSettings = false;
+  #refusedServices: readonly object[] = [];
 
   constructor(options: ConfigurationStateOptions) {
     this.#options = options;
@@ -72,7 +76,8 @@ export class ConfigurationStateWriter {
       type: configurationStates,
       fieldSelector: `metadata.name=${name}`,
       onChange: () => {
-        if (!this.#isWritten()) this.#queue.addAfter(KEY, this.#corrections.waitMs(KEY));
+        if (this.#isWritten() && this.#areRefusalsWritten()) return;
+        this.#queue.addAfter(KEY, this.#corrections.waitMs(KEY));
       },
     });
   }
@@ -89,6 +94,9 @@ export class ConfigurationStateWriter {
         this.#corrections.made(KEY);
         if (!this.#isWritten()) await this.#write();
         await this.#writeSettings();
+        if (!this.#areRefusalsWritten()) {
+          await this.#merge({ refusedServices: this.#refusedServices });
+        }
         return "done";
       }),
     );
@@ -117,6 +125,18 @@ export class ConfigurationStateWriter {
     this.#summary = { result, errorSummary };
     this.#queue.add(KEY);
     return result;
+  }
+
+  /** Sets `status.refusedServices`, which only the controller has. It starts empty. */
+  reportRefusedServices(refused: readonly object[]): void {
+    if (isDeepStrictEqual(refused, this.#refusedServices)) return;
+    this.#refusedServices = refused;
+    this.#queue.addAfter(KEY, GATHER_MS);
+  }
+
+  #areRefusalsWritten(): boolean {
+    const stored = this.#informer.list()[0]?.status as { refusedServices?: unknown } | undefined;
+    return isDeepStrictEqual(stored?.refusedServices ?? [], this.#refusedServices);
   }
 
   #isWritten(): boolean {
@@ -181,7 +201,7 @@ export class ConfigurationStateWriter {
    */
   async #writeSettings(): Promise<void> {
     if (this.#summary === undefined || this.#hasWrittenSettings) return;
-    const { client, namespace, name, settings = {} } = this.#options;
+    const { namespace, name, settings = {} } = this.#options;
     const stored = this.#informer.get(`${namespace}/${name}`)?.status as
       | Pick<ConfigurationStateOptions, "settings">
       | undefined;
@@ -189,13 +209,18 @@ export class ConfigurationStateWriter {
 
     if (entries.some(([key, value]) => stored?.settings?.[key] !== value)) {
       const fields = Object.fromEntries(entries.map(([key, value]) => [key, value ?? null]));
-      await client.patch(
-        configurationStates,
-        { namespace, name },
-        { status: { settings: fields } },
-        { type: "merge", subresource: "status" },
-      );
+      await this.#merge({ settings: fields });
     }
     this.#hasWrittenSettings = true;
+  }
+
+  async #merge(status: object): Promise<void> {
+    const { client, namespace, name } = this.#options;
+    await client.patch(
+      configurationStates,
+      { namespace, name },
+      { status },
+      { type: "merge", subresource: "status" },
+    );
   }
 }

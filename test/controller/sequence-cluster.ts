@@ -119,6 +119,7 @@ export class SequenceCluster {
       log: silentLogger,
       recorder: { event: () => {} },
       namespace: NAMESPACE,
+      refusals: controller.refusals,
       isBusy: () => controller.isBusy,
     });
   }

@@ -101,6 +101,25 @@ spec:
                         description: When the controller noticed it last.
                         type: string
                         format: date-time
+                refusedServices:
+                  description: >-
+                    Herald's addition, only for the controller. Up to 100 Services whose status
+                    the API server refuses to update.
+                  type: array
+                  maxItems: 100
+                  items:
+                    description: One Service.
+                    type: object
+                    required: [service, message]
+                    properties:
+                      service:
+                        description: The Service, as namespace/name.
+                        type: string
+                        maxLength: 127
+                      message:
+                        description: The API server's message.
+                        type: string
+                        maxLength: 1024
                 markingObstacles:
                   description: >-
                     Herald's addition, only for the controller. By name of a controller's pod, what

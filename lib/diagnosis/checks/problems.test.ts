@@ -39,6 +39,22 @@ function podSecurity(level: string): Partial<Snapshot> {
 }
 
 describe("problems", () => {
+  test("reports a refused status of each Service that exists", () => {
+    const refusedServices = ["default/web", "default/gone"].map((key) => ({
+      service: key,
+      message: "no",
+    }));
+    const configurationStates = [resource("controller", {}, { refusedServices })];
+    const problems = (changes: object): string[] =>
+      problemsOf({
+        configurationStates,
+        services: [{ ...service("web", "10.0.0.1"), ...changes }],
+      });
+    expect(problems({})).toEqual(["error StatusRefused Service/web"]);
+    expect(problems({ spec: { type: "ClusterIP" } })).toEqual(["error StatusRefused Service/web"]);
+    expect(problems({ status: {} })).toEqual(["error StatusRefused Service/web"]);
+  });
+
   test("lists errors first", () => {
     const pools = [
       resource("pool", { addresses: ["10.0.0.1/32"] }, { assignedIPv4: 1, availableIPv4: 0 }),

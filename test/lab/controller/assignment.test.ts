@@ -14,6 +14,7 @@ import {
 import { pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { service } from "../walkthrough/manifests.ts";
+import { startMutatingWebhook } from "./mutating-webhook.ts";
 
 const POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool";
 
@@ -22,6 +23,43 @@ describeOnLab(
   { name: "assign", nodes: 1, herald: { controllers: 1 } },
   (lab) => {
     afterEach(() => clear(lab()));
+
+    test("events and doctor explain a refused status, for as long as it's refused", async () => {
+      await lab().apply(
+        `${pool("main", ["172.20.250.10/31"])}---\n${service({ name: "annotations" })}`,
+      );
+      await expectAddress(lab(), "annotations");
+      const stop = await startMutatingWebhook(lab());
+      // One Service needs its first IP, and the other one a new condition.
+      await lab().apply(service({ name: "labels" }));
+      await lab().kubectl(["annotate", "service", "annotations", "metallb.io/unknown=yes"]);
+      const doctor = async (): Promise<string> =>
+        (await lab().herald(["doctor", "--output", "json"])).stdout;
+      await eventually(
+        async () => {
+          const { findings } = JSON.parse(await doctor()) as { findings: object[] };
+          for (const name of ["labels", "annotations"]) {
+            expect(
+              (await eventsOf(lab(), name)).filter((each) => each.startsWith("StatusRefused")),
+            ).toEqual([
+              expect.stringMatching(/denied request.*mutating webhook.*services\/status/),
+            ]);
+            const subject = { kind: "Service", namespace: "default", name };
+            expect(findings).toContainEqual(
+              expect.objectContaining({ reason: "StatusRefused", subject }),
+            );
+          }
+        },
+        { ...WITHIN, what: "the explanations" },
+      );
+
+      await stop();
+      await expectAddress(lab(), "labels");
+      await eventually(async () => expect(await doctor()).not.toContain("StatusRefused"), {
+        ...WITHIN,
+        what: "the end of the findings",
+      });
+    });
 
     test("ranges and CIDRs are used in order, and avoidBuggyIPs skips .0 and .255", async () => {
       await lab().apply(
