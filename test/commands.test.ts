@@ -73,6 +73,7 @@ const STAND_INS = {
   "scripts/on-clean-debian": '#!/bin/sh\nexec sh -c "$3"\n',
   "scripts/build.ts": "",
   "dist/site-tools/bin/mkdocs": SUCCEEDS,
+  "test/endurance/main.ts": "",
   "test/fuzz/main.ts": "",
   "test/sim/main.ts": "",
   "test/kind/global-setup.ts": "export function setup() {}",
@@ -191,5 +192,6 @@ test("make soak gives all parts a new seed, and says how to repeat a failure", (
   expect(stdout).toMatch(/^properties: passed/m);
   expect(stdout).toMatch(/^random-faults: passed/m);
   expect(stdout).toMatch(/^cut-limits: passed/m);
+  expect(stdout).toMatch(/^endurance: passed/m);
   expect(stdout).toContain(`To repeat this run: HERALD_SEED=${seed} make soak`);
 });
