@@ -75,6 +75,8 @@ export class ConfigurationStateWriter {
       namespace,
       type: configurationStates,
       fieldSelector: `metadata.name=${name}`,
+      // The default would drop the owner.
+      transform: (object) => object,
       onChange: () => {
         if (this.#isWritten() && this.#areRefusalsWritten()) return;
         this.#queue.addAfter(KEY, this.#corrections.waitMs(KEY));
@@ -92,7 +94,7 @@ export class ConfigurationStateWriter {
     void this.#informer.whenSynced().then(() =>
       this.#queue.run(async () => {
         this.#corrections.made(KEY);
-        if (!this.#isWritten()) await this.#write();
+        if (!this.#isWritten() || (await this.#lacksOwner())) await this.#write();
         await this.#writeSettings();
         if (!this.#areRefusalsWritten()) {
           await this.#merge({ refusedServices: this.#refusedServices });
@@ -137,6 +139,19 @@ export class ConfigurationStateWriter {
   #areRefusalsWritten(): boolean {
     const stored = this.#informer.list()[0]?.status as { refusedServices?: unknown } | undefined;
     return isDeepStrictEqual(stored?.refusedServices ?? [], this.#refusedServices);
+  }
+
+  /** Writes the object again if it has no owner. */
+  ownerChanged(): void {
+    this.#queue.add(KEY);
+  }
+
+  /** Whether the object exists without an owner, although one is known. */
+  async #lacksOwner(): Promise<boolean> {
+    const hasNone = this.#informer
+      .list()
+      .some(({ metadata }) => metadata.ownerReferences === undefined);
+    return hasNone && (await this.#options.owner()) !== undefined;
   }
 
   #isWritten(): boolean {
