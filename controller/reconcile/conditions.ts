@@ -2,6 +2,11 @@
  * Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md
  * lists all reasons.
  */
+import {
+  ADDRESS_ASSIGNED,
+  ANNOUNCED,
+  wasNeverAnnounced,
+} from "../../lib/config/service-conditions.ts";
 import type { Condition } from "../../lib/kube/objects.ts";
 import { isSameExcept } from "../../lib/same-fields.ts";
 
@@ -47,4 +52,25 @@ export function withCondition(
   return old === undefined
     ? [...conditions, next]
     : conditions.map((condition) => (condition === old ? next : condition));
+}
+
+/**
+ * Records in a Service's conditions whether its address is new, which means that no node has
+ * announced it yet. The condition Announced has the time of AddressAssigned if so, and otherwise
+ * another time, whatever the clock says.
+ *
+ * @param now RFC 3339, whole seconds.
+ */
+export function withAnnouncedTime(
+  conditions: readonly Condition[],
+  { isNew, now }: { readonly isNew: boolean; readonly now: string },
+): readonly Condition[] {
+  const assignedAt = conditionOf(conditions, ADDRESS_ASSIGNED)?.lastTransitionTime;
+  if (assignedAt === undefined || wasNeverAnnounced(conditions) === isNew) return conditions;
+  const nextSecond = new Date(Date.parse(now) + 1_000).toISOString().replace(".000", "");
+  const otherTime = now === assignedAt ? nextSecond : now;
+  const lastTransitionTime = isNew ? assignedAt : otherTime;
+  return conditions.map((each) =>
+    each.type === ANNOUNCED ? { ...each, lastTransitionTime } : each,
+  );
 }

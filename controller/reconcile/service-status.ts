@@ -3,10 +3,14 @@
  * Pure.
  */
 import { IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
-import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
+import {
+  ADDRESS_ASSIGNED,
+  ANNOUNCED,
+  wasNeverAnnounced,
+} from "../../lib/config/service-conditions.ts";
 import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
 import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
-import { conditionOf, type NewCondition, withCondition } from "./conditions.ts";
+import { conditionOf, type NewCondition, withAnnouncedTime, withCondition } from "./conditions.ts";
 
 /**
  * The first value of the condition metallb.io/Announced. It's written in the same patch as the
@@ -149,5 +153,6 @@ function conditionsPatch(
     statusAddresses(service).length === 0 &&
     conditionOf(current, ANNOUNCED) === undefined;
   if (isNew) return withCondition(desired, NOT_ANNOUNCED_YET, now);
-  return desired === current ? undefined : desired;
+  if (desired === current) return undefined;
+  return withAnnouncedTime(desired, { isNew: wasNeverAnnounced(current), now });
 }

@@ -14,6 +14,7 @@ import {
   clipMessage,
   conditionOf,
   type NewCondition,
+  withAnnouncedTime,
   withCondition,
 } from "../reconcile/conditions.ts";
 
@@ -167,13 +168,7 @@ export function announcedPatch(
   }
   const next = withCondition(current, condition, now);
   if (next === current) return undefined;
-  // `lastTransitionTime` also records whether a node has ever announced the address: only until
-  // then can the Service get another address after an address conflict. So for a new address, the
-  // time moves when a node announces it, even if the status stays False. It doesn't move otherwise,
-  // even if the status becomes Unknown.
-  const isNew = condition.status !== "True" && wasNeverAnnounced(current);
-  const before = conditionOf(current, ANNOUNCED)?.lastTransitionTime;
-  const since = isNew ? { lastTransitionTime: isAnnounced ? now : before } : {};
-  const own = next.filter(({ type }) => type === ANNOUNCED);
-  return { status: { conditions: own.map((each) => ({ ...each, ...since })) } };
+  const isNew = condition.status !== "True" && !isAnnounced && wasNeverAnnounced(current);
+  const own = withAnnouncedTime(next, { isNew, now }).filter(({ type }) => type === ANNOUNCED);
+  return { status: { conditions: own } };
 }
