@@ -6,12 +6,14 @@ import { execFileSync, spawnSync, type SpawnSyncReturns } from "node:child_proce
 import { createHash } from "node:crypto";
 import {
   appendFileSync,
+  chownSync,
   cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -91,6 +93,16 @@ test("a binding that couldn't be downloaded fails the setup, and the next one in
   expect(setup().status).toBe(0);
   expect(isComplete()).toBe(true);
 });
+
+test.skipIf(process.getuid?.() !== 0 || process.platform !== "linux")(
+  "as root, even a failed setup gives node_modules to the clone's owner",
+  () => {
+    chownSync(checkout, 1234, 1235);
+    write("offline", "");
+    expect(setup().status).toBe(1);
+    expect(statSync(join(checkout, "node_modules/.bin"))).toMatchObject({ uid: 1234, gid: 1235 });
+  },
+);
 
 test("a broken npm in node_modules isn't used to repair it", () => {
   write("node_modules/.bin/npm", "#!/bin/sh\nexit 1\n");

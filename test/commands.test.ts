@@ -20,6 +20,7 @@ import { CHECKOUT } from "../lab/programs.ts";
 const REAL_FILES = [
   ".ci/run",
   "Makefile",
+  "scripts/restore-owner",
   "scripts/test",
   "vitest.config.ts",
   "test/patience.ts",
@@ -173,6 +174,21 @@ test("a part runs alone, keeps what other parts recorded, and lists its slowest 
   expect(stdout).toMatch(/^Slowest files\n +\d+ s {2}test\/rights-of-run.test.ts$/m);
   expect(readFileSync(join(checkout, "test-results/audit/requests"), "utf8")).toBe("of kind");
 });
+
+test.skipIf(process.getuid?.() !== 0)(
+  "a failed run as root gives its files to the clone's owner, but not what they link to",
+  () => {
+    const commands = [
+      "chown 1234 .",
+      "rm node_modules && ln -s other node_modules && ln -s ../other dist/link",
+      "ln other/b dist/b",
+      "! make test >/dev/null",
+      "stat --format %u dist/site-tools test-results/main/summary other other/a other/b | xargs",
+    ];
+    const files = { "scripts/setup": "#!/bin/sh\nexit 1\n", "other/a": "", "other/b": "" };
+    expect(run(commands.join(" && "), files).stdout).toBe("1234 1234 0 0 0\n");
+  },
+);
 
 test("an unknown part fails the command, which lists the parts", () => {
   const { status, stdout } = run("scripts/test main lab 2>&1", {});

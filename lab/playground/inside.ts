@@ -28,6 +28,8 @@ import { forward, receivePorts } from "./ports.ts";
 import { writeUserTools } from "./user-tools.ts";
 
 const NAME = "playground";
+/** Whether sudo has started the playground. Only root can then read its files, and enter it. */
+const HAS_SUDO = process.env["SUDO_USER"] !== undefined;
 const NODES = 3;
 /** Time until a silent Node becomes NotReady. This is Kubernetes' default, and tests use less. */
 const NODE_GRACE_SECONDS = 50;
@@ -67,7 +69,8 @@ async function runPlayground(): Promise<void> {
   });
   // The result stays the last line, where scripts look for it.
   if (mode !== "keep") {
-    console.log("\nThe playground ends here. To keep it running, use: npm start -- --keep");
+    const sudo = HAS_SUDO ? 'sudo env "PATH=$PATH" ' : "";
+    console.log(`\nThe playground ends here. To keep it running, use: ${sudo}npm start -- --keep`);
   }
   console.log(`\n${styleText("bold", resultOf(failover))}`);
   if (mode !== "keep") return;
@@ -130,12 +133,15 @@ async function openToUser(lab: Lab, playground: LabPlayground): Promise<void> {
   const ports = await receivePorts();
   const url = forward(ports.page, page.url);
   const server = new URL(forward(ports.apiServer, apiServerUrl(labFolder(NAME)))).origin;
+  const how = HAS_SUDO
+    ? "'sudo -s' in another terminal, and then this"
+    : "this in another terminal";
   console.log(`
 The node is plugged in again. Now it's your turn. Open the live map, and pull a plug:
 
   ${styleText("cyan", url)}
 
-To use kubectl, or to be the client, run this in another terminal:
+To use kubectl, or to be the client, run ${how}:
 
   ${writeUserTools({ lab, folder, server })}
   kubectl get services
