@@ -8,7 +8,12 @@ import { CHECKOUT } from "../lab/programs.ts";
 interface Job {
   readonly needs?: string | readonly string[];
   readonly uses?: string;
-  readonly steps?: readonly { readonly run?: string }[];
+  readonly permissions?: object;
+  readonly steps?: readonly {
+    readonly run?: string;
+    readonly if?: string;
+    readonly with?: { readonly path?: string };
+  }[];
 }
 
 function jobsOf(file: string): Readonly<Record<string, Job>> {
@@ -38,4 +43,15 @@ test("the job that signs looks nothing up in the registry or the release", () =>
   const script = steps.map(({ run }) => run).join("\n");
   expect(script).toContain("cosign sign");
   expect(script).not.toMatch(/release download|skopeo|\$VERSION/);
+});
+
+test.each(["test", "test-e2e", "soak"])("the job %s can't write, and uploads only logs", (name) => {
+  const file = `.github/workflows/${name}.yaml`;
+  const { steps = [], permissions } = jobsOf(file)[name] ?? {};
+  expect(load(readFileSync(join(CHECKOUT, file), "utf8"))).toHaveProperty("permissions", {
+    contents: "read",
+  });
+  expect(permissions).toBeUndefined();
+  expect(steps.at(-1)?.if).toContain("failure()");
+  expect(steps.at(-1)?.with?.path).toBe("test-results/\n/run/herald-lab/*/logs/*.log\n");
 });

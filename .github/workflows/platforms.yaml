@@ -58,3 +58,11 @@ jobs:
       - run: sudo env "PATH=$PATH" GOBIN=/usr/local/bin go install sigs.k8s.io/kind@v0.33.0
       - run: sudo env "PATH=$PATH" make setup build image
       - run: sudo --preserve-env=HERALD_KIND_IMAGE,HERALD_KIND_PROXY env "PATH=$PATH" npm run kind-test
+      - if: failure() || cancelled()
+        run: sudo scripts/restore-owner
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-kind-${{ strategy.job-index }}
+          path: test-results/
+          overwrite: true

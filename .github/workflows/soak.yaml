@@ -21,3 +21,12 @@ jobs:
       - name: Show the summary
         if: always()
         run: sed 's/^/    /' test-results/soak/summary >>"$GITHUB_STEP_SUMMARY"
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-soak
+          # The rest of a lab's directory has keys and tokens.
+          path: |
+            test-results/
+            /run/herald-lab/*/logs/*.log
+          overwrite: true

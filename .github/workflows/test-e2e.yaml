@@ -17,4 +17,17 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - name: Allow the test of the playground without root
+        run: |
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+          chmod o+x "$HOME"
       - run: sudo env "PATH=$PATH" CI=true make test-e2e
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-test-e2e
+          # The rest of a lab's directory has keys and tokens.
+          path: |
+            test-results/
+            /run/herald-lab/*/logs/*.log
+          overwrite: true

@@ -16,3 +16,12 @@ jobs:
         with:
           persist-credentials: false
       - run: sudo env "PATH=$PATH" CI=true make test
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-test
+          # The rest of a lab's directory has keys and tokens.
+          path: |
+            test-results/
+            /run/herald-lab/*/logs/*.log
+          overwrite: true
