@@ -106,7 +106,7 @@ export const controllerFlags = defineFlags({
   "disable-cert-rotation": {
     kind: "bool",
     default: false,
-    help: "Read the webhooks' certificate from --cert-dir, instead of creating and renewing it",
+    help: "Read the webhooks' certificate from --cert-dir, instead of creating it",
   },
   "cert-dir": {
     ...string,

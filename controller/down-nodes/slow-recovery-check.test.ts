@@ -219,7 +219,7 @@ test("without a ConfigurationState, only the log warns", async () => {
 
 test("the probe completes a kubelet's handshake, and fails on a refusal", async () => {
   const host = "127.0.0.1";
-  const issued = await makeCertificate({ names: ["kubelet"], wallMs: Date.now(), days: 1 });
+  const issued = await makeCertificate({ names: ["kubelet"] });
   const server = tls.createServer({ cert: issued.certificatePem, key: issued.privateKeyPem });
   await once(server.listen(0, host), "listening");
   const { port } = server.address() as AddressInfo;

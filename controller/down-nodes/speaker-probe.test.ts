@@ -36,7 +36,7 @@ test("waits for a busy speaker once it has accepted the connection", async () =>
 });
 
 test("accepts a speaker's self-signed certificate", async () => {
-  const issued = await issueCertificate({ names: ["speaker"], wallMs: 0, days: 1 });
+  const issued = await issueCertificate({ names: ["speaker"] });
   const keys = { cert: issued.certificatePem, key: issued.privateKeyPem };
   const server = https.createServer(keys, (_request, response) => response.end("1234"));
   const port = await listen(server);

@@ -1,10 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { secrets } from "../../lib/kube/objects.ts";
-import { makeCertificate } from "../../lib/server/certificate-maker.ts";
-import { isValidAt, MAX_CERTIFICATES, publishCertificate } from "./certificate-secret.ts";
+import { MAX_CERTIFICATES, publishCertificate } from "./certificate-secret.ts";
 
-const DAY_MS = 24 * 60 * 60 * 1000;
 const NAME = { namespace: "metallb-system", name: "metallb-webhook-cert" };
 
 function pem(content: string | number): string {
@@ -37,12 +35,5 @@ describe("the webhooks' certificates", () => {
     for (let start = 0; start < MAX_CERTIFICATES; start++) await publish(client, start);
     expect(await publish(client, MAX_CERTIFICATES - 1)).not.toContain("running");
     expect(await publish(client, "running")).toContain("running");
-  });
-
-  test("are valid neither after their end, nor before their start", async () => {
-    const wallMs = Date.UTC(2026, 0, 1);
-    const certificate = await makeCertificate({ names: ["a"], wallMs, days: 10 });
-    const validOn = [-1, 0, 9, 11].filter((day) => isValidAt(certificate, wallMs + day * DAY_MS));
-    expect(validOn).toEqual([0, 9]);
   });
 });

@@ -3,10 +3,8 @@
  * memory, because speakers can read the Secrets of Herald's namespace. The replicas collect their
  * certificates in a Secret, and the API server trusts exactly the certificates in that Secret.
  */
-import { X509Certificate } from "node:crypto";
 import { isConflict, type KubeClient, undefinedIfNotFound } from "../../lib/kube/client.ts";
 import { secrets } from "../../lib/kube/objects.ts";
-import type { IssuedCertificate } from "../../lib/server/certificates.ts";
 
 /**
  * The Secret's key for the certificates. MetalLB's `ca.crt` and `tls.crt` aren't trusted, because
@@ -64,13 +62,4 @@ export async function publishCertificate(
     if (!isConflict(error) || attemptsLeft <= 1) throw error;
     return publishCertificate(options, certificatePem, attemptsLeft - 1);
   }
-}
-
-/**
- * Whether the certificate is valid at this time of day. It may have expired, or not be valid yet
- * because the clock was ahead when it was issued.
- */
-export function isValidAt({ certificatePem }: IssuedCertificate, wallMs: number): boolean {
-  const { validFromDate, validToDate } = new X509Certificate(certificatePem);
-  return validFromDate.getTime() <= wallMs && wallMs < validToDate.getTime();
 }

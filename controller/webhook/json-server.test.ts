@@ -26,9 +26,7 @@ let server: (JsonServer & HttpServer) | undefined;
 beforeAll(async () => {
   // OpenSSL looks for an issuer by name, so their first names differ.
   certificates = await Promise.all(
-    ["one", "two"].map((name) =>
-      makeCertificate({ names: [name, HOST], wallMs: Date.now(), days: 1 }),
-    ),
+    ["one", "two"].map((name) => makeCertificate({ names: [name, HOST] })),
   );
 });
 afterEach(async () => {

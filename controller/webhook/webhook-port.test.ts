@@ -16,7 +16,7 @@ const host = "127.0.0.1";
 let certificate: IssuedCertificate;
 
 const issue = (name: string): Promise<IssuedCertificate> =>
-  makeCertificate({ names: [name, host], wallMs: Date.now(), days: 1 });
+  makeCertificate({ names: [name, host] });
 
 beforeAll(async () => {
   certificate = await issue("first");

@@ -135,11 +135,7 @@ test("reports a missing certificate or a port in use once, and retries", async (
         expect.objectContaining({ reason: expect.stringContaining("tls.crt is missing") }),
       ],
     ]);
-    const { certificatePem, privateKeyPem } = await makeCertificate({
-      names: [host],
-      wallMs: Date.now(),
-      days: 1,
-    });
+    const { certificatePem, privateKeyPem } = await makeCertificate({ names: [host] });
     writeFileSync(join(folder, "tls.crt"), certificatePem);
     writeFileSync(join(folder, "tls.key"), privateKeyPem);
     await clock.advance(10_000);

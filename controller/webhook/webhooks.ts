@@ -19,7 +19,7 @@ import { type IssuedCertificate, issueCertificate } from "../../lib/server/certi
 import { readCertificate } from "../../lib/server/serving-certificate.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { WEBHOOK_PORT } from "../flags.ts";
-import { isValidAt, publishCertificate } from "./certificate-secret.ts";
+import { publishCertificate } from "./certificate-secret.ts";
 import {
   BGP_PEER_DEFINITION,
   customResourceDefinitions,
@@ -30,7 +30,7 @@ import { WebhookPort } from "./webhook-port.ts";
 
 /**
  * Time between two checks (milliseconds). A check sends requests only after a watch has reported a
- * change, after a failure, or when the certificate has expired.
+ * change, or after a failure.
  */
 const POLL_MS = 10_000;
 /**
@@ -43,8 +43,6 @@ const MIN_PAUSE_MS = 2_000;
  * can't call the webhooks until it trusts their certificate, and can reject all pools meanwhile.
  */
 const MAX_PAUSE_MS = 60_000;
-/** How long a certificate is valid, as in MetalLB. */
-const CERTIFICATE_DAYS = 3650;
 /** The limit on writes of the caBundle in one check, in case another program keeps changing it. */
 const MAX_REGISTRATIONS = 5;
 
@@ -60,7 +58,7 @@ export interface WebhooksOptions {
   readonly serviceName: string;
   readonly secretName: string;
   /**
-   * Directory of a certificate that another program renews and registers. If absent, Herald renews
+   * Directory of a certificate that another program renews and registers. If absent, Herald creates
    * and registers its own certificate.
    */
   readonly certificateFolder?: string | undefined;
@@ -77,7 +75,7 @@ export interface WebhooksOptions {
   readonly issue?: typeof issueCertificate;
 }
 
-/** Serves the admission webhooks, and keeps their certificate valid and registered. */
+/** Serves the admission webhooks, and keeps their certificate registered. */
 export class Webhooks {
   readonly #options: WebhooksOptions;
   #server: WebhookPort | undefined;
@@ -112,7 +110,7 @@ export class Webhooks {
     const retries = new RetryBackoff(clock, MIN_PAUSE_MS);
     while (!signal.aborted) {
       const hasChanged = this.#unchanged.signal.aborted;
-      const isDue = problem !== undefined || hasChanged || !this.#hasCertificate;
+      const isDue = problem !== undefined || hasChanged || this.#certificate === undefined;
       this.#unchanged = new AbortController();
       try {
         if (isDue) await this.reconcile();
@@ -139,12 +137,6 @@ export class Webhooks {
     }
     this.#server?.close();
     await Promise.all(informers.map((informer) => informer.stop()));
-  }
-
-  /** Whether Herald has made a certificate that is valid now. */
-  get #hasCertificate(): boolean {
-    const certificate = this.#certificate;
-    return certificate !== undefined && isValidAt(certificate, this.#options.clock.wallMs());
   }
 
   /** Creates the informers for the objects that contain the certificate. */
@@ -203,12 +195,11 @@ export class Webhooks {
   }
 
   async #ownCertificate(): Promise<IssuedCertificate> {
-    const { clock, log, namespace, serviceName, tls } = this.#options;
+    const { log, namespace, serviceName, tls } = this.#options;
     const { extraNames = [], issue = issueCertificate } = this.#options;
-    const wallMs = clock.wallMs();
-    if (this.#certificate !== undefined && this.#hasCertificate) return this.#certificate;
+    if (this.#certificate !== undefined) return this.#certificate;
     const names = [`${serviceName}.${namespace}.svc`, ...extraNames] as const;
-    this.#certificate = await issue({ names, wallMs, days: CERTIFICATE_DAYS, key: tls.key });
+    this.#certificate = await issue({ names, key: tls.key });
     log.info("webhookCertificateMade", { msg: "Created a webhook certificate", names });
     return this.#certificate;
   }

@@ -14,15 +14,15 @@ const RSA = {
   modulusLength: 2048,
   publicExponent: new Uint8Array([1, 0, 1]),
 } as const;
-const DAY_MS = 24 * 60 * 60 * 1000;
-/** Certificates are valid from an hour ago, for clients whose clock is behind. */
-const BACKDATED_MS = 60 * 60 * 1000;
+/**
+ * Certificates are valid at any time, because this machine's clock or a client's can be wrong. The
+ * end is the value for "no expiration" of RFC 5280 §4.1.2.5.
+ */
+const VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") } as const;
 
 /** Creates a key and a self-signed certificate. */
 export async function makeCertificate({
   names,
-  wallMs,
-  days,
   key = "ecdsa",
 }: CertificateRequest): Promise<IssuedCertificate> {
   const algorithm = key === "rsa" ? RSA : ECDSA;
@@ -30,8 +30,7 @@ export async function makeCertificate({
   const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: new x509.Name([{ CN: [names[0]] }]),
-    notBefore: new Date(wallMs - BACKDATED_MS),
-    notAfter: new Date(wallMs + days * DAY_MS),
+    ...VALIDITY,
     keys,
     signingAlgorithm: algorithm,
     // Clients check these. RFC 5280 §4.2.1.

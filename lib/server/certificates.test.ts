@@ -2,19 +2,11 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { issueCertificate } from "./certificates.ts";
 
-const wallMs = Date.UTC(2026, 5, 1);
-const day = 24 * 60 * 60 * 1000;
-
 test.each(["ecdsa", "rsa"] as const)(
-  "a server's certificate says whom it is for, and until when (%s)",
+  "a server's certificate says whom it is for, and is valid at any time (%s)",
   async (key) => {
     const names = ["webhook.metallb-system.svc", "localhost", "192.0.2.7", "2001:db8::7"] as const;
-    const { certificatePem, privateKeyPem } = await issueCertificate({
-      names,
-      wallMs,
-      days: 365,
-      key,
-    });
+    const { certificatePem, privateKeyPem } = await issueCertificate({ names, key });
     const parsed = new X509Certificate(certificatePem);
     expect(parsed.subjectAltName).toBe(
       "DNS:webhook.metallb-system.svc, DNS:localhost, " +
@@ -22,8 +14,8 @@ test.each(["ecdsa", "rsa"] as const)(
     );
     expect([parsed.ca, parsed.validFromDate.getTime(), parsed.validToDate.getTime()]).toEqual([
       false,
-      wallMs - day / 24,
-      wallMs + 365 * day,
+      0,
+      Date.parse("9999-12-31T23:59:59Z"),
     ]);
     expect(parsed.checkIP("2001:db8::7")).toBe("2001:db8::7");
     expect(parsed.verify(parsed.publicKey)).toBe(true);

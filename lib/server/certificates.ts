@@ -18,10 +18,6 @@ export interface IssuedCertificate {
 export interface CertificateRequest {
   /** DNS names and IP addresses as text. */
   readonly names: readonly [string, ...string[]];
-  /** Now, in milliseconds since 1970. */
-  readonly wallMs: number;
-  /** For how many days the certificate is valid. */
-  readonly days: number;
   /** ECDSA on P-256 (the default), or RSA of 2,048 bits. */
   readonly key?: "ecdsa" | "rsa";
 }

@@ -223,7 +223,7 @@ test("handshakes fail until the directory has a certificate", async () => {
   try {
     const server = await start(authOptions({ certificateFolder: folder }));
     await expect(get(server)).rejects.toThrow();
-    const pair = await issueCertificate({ names: ["localhost"], wallMs: clock.wallMs(), days: 1 });
+    const pair = await issueCertificate({ names: ["localhost"] });
     writeFileSync(join(folder, "tls.crt"), pair.certificatePem);
     writeFileSync(join(folder, "tls.key"), pair.privateKeyPem);
     await clock.advance(10_000);
@@ -265,7 +265,7 @@ test("serves a certificate from a directory, and rotates it without a restart", 
   const folder = mkdtempSync(join(tmpdir(), "herald-metrics-"));
   try {
     const [one, two] = await Promise.all(
-      [1, 2].map(() => issueCertificate({ names: ["localhost"], wallMs: clock.wallMs(), days: 1 })),
+      [1, 2].map(() => issueCertificate({ names: ["localhost"] })),
     );
     expect.assert(one !== undefined && two !== undefined);
     const put = (pair: typeof one): void => {

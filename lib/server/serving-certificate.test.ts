@@ -44,7 +44,7 @@ function follow(source: { folder: string | undefined } = { folder }): Promise<vo
 }
 
 function make(name: string): Promise<IssuedCertificate> {
-  return makeCertificate({ names: [name], wallMs: clock.wallMs(), days: 10 });
+  return makeCertificate({ names: [name] });
 }
 
 function put({ certificatePem, privateKeyPem }: IssuedCertificate): void {

@@ -11,8 +11,6 @@ import { issueCertificate, type IssuedCertificate } from "./certificates.ts";
  * get the old certificate for up to this long.
  */
 const POLL_INTERVAL_MS = 10_000;
-/** The validity of a self-signed certificate. It outlasts any process, so it needs no renewal. */
-const SELF_SIGNED_DAYS = 3650;
 
 /** Where `watchCertificate` gets the certificate from, and whom it tells. */
 export interface ServingCertificateOptions {
@@ -51,9 +49,7 @@ export async function watchCertificate({
   while (!signal.aborted) {
     try {
       const certificate =
-        folder === undefined
-          ? await issueCertificate({ names, wallMs: clock.wallMs(), days: SELF_SIGNED_DAYS, key })
-          : readCertificate(folder);
+        folder === undefined ? await issueCertificate({ names, key }) : readCertificate(folder);
       if (certificate.certificatePem !== served && !signal.aborted) onCertificate(certificate);
       served = certificate.certificatePem;
       problem = undefined;

@@ -35,11 +35,7 @@ let usedRefreshTokens: (string | null)[] = [];
 
 beforeAll(async () => {
   await buildPlugin(plugin);
-  certificate = await issueCertificate({
-    names: [PRIVATE_HOST, "127.0.0.1"],
-    wallMs: Date.now(),
-    days: 1,
-  });
+  certificate = await issueCertificate({ names: [PRIVATE_HOST, "127.0.0.1"] });
   const tls = { cert: certificate.certificatePem, key: certificate.privateKeyPem };
   apiPort = await listen(https.createServer(tls, serveEmptyCluster));
   const issuerPort = await listen(https.createServer(tls, serveOidcIssuer));

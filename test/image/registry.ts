@@ -29,8 +29,6 @@ export async function startRegistry(address: string): Promise<Registry> {
   const tls = { certificate: join(folder, "tls.crt"), key: join(folder, "tls.key") };
   const { certificatePem, privateKeyPem } = await issueCertificate({
     names: [address],
-    wallMs: Date.now(),
-    days: 1,
     key: "ecdsa",
   });
   writeFileSync(tls.certificate, certificatePem);

@@ -89,7 +89,7 @@ const PORTS = {
     return { host, port, tls: true, route: "GET /metrics", work };
   },
   async webhooks(): Promise<ServedPort> {
-    const certificate = await makeCertificate({ names: [host], wallMs: Date.now(), days: 1 });
+    const certificate = await makeCertificate({ names: [host] });
     // Like a real webhook, this route keeps the body in memory while it waits for the API server.
     const route = (body: unknown): Promise<object> => sleep(clock, 500).then(() => ({ body }));
     const [namespace, limits] = ["metallb-system", WEBHOOK_LIMITS];

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer as createTcpServer, type Socket } from "
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterEach, expect, test } from "vitest";
 import { FakeClock } from "../../runtime/clock-fake.ts";
-import { systemClock, type Clock } from "../../runtime/clock.ts";
+import type { Clock } from "../../runtime/clock.ts";
 import { issueCertificate } from "../../server/certificates.ts";
 import type { KubeClient } from "../client.ts";
 import { namespaces } from "../objects.ts";
@@ -21,8 +21,6 @@ async function makeServer(scheme: "http" | "https", handler: RequestListener): P
   if (scheme === "http") return createServer(handler);
   const { certificatePem: cert, privateKeyPem: key } = await issueCertificate({
     names: ["127.0.0.1"],
-    wallMs: systemClock.wallMs(),
-    days: 2,
   });
   return createTlsServer({ cert, key }, handler);
 }
