@@ -49,6 +49,11 @@ describe("the summary", () => {
     expect(incidentForHeadline(report) !== undefined).toBe(isShown);
   });
 
+  test("names a node that is down only once", () => {
+    const down = reportOf(failed).problems.filter(({ reason }) => reason === "NodeDown");
+    expect(down.map(describeProblem)).toEqual([expect.stringMatching(/^node1 is down: /)]);
+  });
+
   test("says what to do about a pool without an advertisement", () => {
     const { problems } = reportOf({ ...healthy, l2Advertisements: [], l2Statuses: [] });
     expect(describeProblem(problems[0] ?? expect.fail("no problem"))).toMatch(

@@ -58,7 +58,9 @@ export function incidentForHeadline({ incidents, problems }: PageReport): Incide
 export function describeProblem(problem: Problem): string {
   const { message, nextStep, command } = problem;
   const where = command === undefined ? "" : " The command is under Problems.";
-  return `${subjectName(problem)}: ${message} ${nextStep}${where}`;
+  const name = subjectName(problem);
+  const prefix = message.startsWith(`${name} `) ? "" : `${name}: `;
+  return `${prefix}${message} ${nextStep}${where}`;
 }
 
 /** Returns the color of a Service. It's green only if a connection test has reached the Service. */
