@@ -93,7 +93,7 @@ export const speakerFlags = defineFlags({
     notInEffect: true,
     help:
       "Seconds between gratuitous ARP packets. " +
-      "Herald sends them for 30 seconds after an address moves",
+      "Herald sends them for 30 seconds after an address moves, and also once a minute",
   },
   "frrk8s-namespace": {
     ...string,
@@ -161,8 +161,8 @@ export const speakerFlags = defineFlags({
     choices: ["fast", "default", "calm"],
     default: "default",
     help:
-      "How long a node must be silent before another one takes over: " +
-      "fast (0.3 s), default (1.3 s), or calm (7 s)",
+      "How long a node can be silent without a failover: " +
+      "fast (0.15 s), default (0.9 s), or calm (6 s)",
   },
   "pprof-bind-address": { ...string, notInEffect: true, help: "Address of the profiler" },
   "tls-min-version": {
