@@ -16,11 +16,7 @@ const PORT = "8443";
  * until the test ends, or calls the result.
  */
 export async function startMutatingWebhook(lab: Lab): Promise<() => Promise<void>> {
-  const { certificatePem, privateKeyPem } = await issueCertificate({
-    names: ["127.0.0.1"],
-    wallMs: Date.now(),
-    days: 1,
-  });
+  const { certificatePem, privateKeyPem } = await issueCertificate({ names: ["127.0.0.1"] });
   const program = join(import.meta.dirname, "mutating-webhook-program.ts");
   const argv = [NODE, program, PORT, certificatePem, privateKeyPem];
   const server = spawn("nsenter", nsenterArgv(lab.namespace("control"), argv), { stdio: "ignore" });
