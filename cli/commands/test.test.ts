@@ -5,10 +5,11 @@ import {
   node,
   pod,
   service,
+  statusWithSettings,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
-import { serviceL2Statuses } from "../../lib/kube/objects.ts";
+import { type Service, serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
 
 const STATUS = { namespace: "metallb-system", name: "l2-web" };
@@ -26,6 +27,12 @@ function speakerFinds(result: string): { readonly meanwhile: (client: FakeKubeCl
       }
     },
   };
+}
+
+function annotated(value: string): { services: Service[] } {
+  const web = service("web", "10.0.0.1");
+  const annotations = { ...web.metadata.annotations, "metallb.io/connection-test": value };
+  return { services: [{ ...web, metadata: { ...web.metadata, annotations } }] };
 }
 
 describe("kubectl herald test", () => {
@@ -93,6 +100,28 @@ describe("kubectl herald test", () => {
     ],
   ])("ends with 2 if %s, because that proves nothing", async (_why, changes, options) => {
     expect((await herald("test", changes, options)).code).toBe(2);
+  });
+
+  test.each([
+    ["annotation metallb.io/connection-test", annotated("false")],
+    [
+      "Helm value speaker.connectionTest",
+      { speakerStatuses: [statusWithSettings("node1", { connectionTest: false })] },
+    ],
+  ])("says at once that the %s turns it off, and nothing warns", async (what, off) => {
+    const changes = { ...off, l2Statuses: [l2Status("web", "node1", "FirstInRank", "Refused")] };
+    const client = new FakeKubeClient();
+    const out = expect.stringContaining(`because the ${what} turns the test off.`);
+    expect(await herald("test web", changes, { client })).toMatchObject({ code: 2, out });
+    expect(client.calls.filter(({ verb }) => verb === "patch")).toEqual([]);
+    const doctor = await herald("doctor", changes);
+    expect(doctor).toMatchObject({ code: 0, out });
+    expect(doctor.out).not.toContain("WARNING");
+  });
+
+  test("still tests if the annotation has an invalid value, which doctor reports", async () => {
+    expect((await herald("test web", annotated("off"), speakerFinds("Connected"))).code).toBe(0);
+    expect((await herald("doctor", annotated("off"))).out).toContain(`isn't "true" or "false"`);
   });
 
   test("waits as long as results arrive", async () => {

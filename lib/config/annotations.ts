@@ -26,6 +26,8 @@ export const ALLOW_SHARED_IP = "allow-shared-ip";
  * an L2Advertisement's preferences.
  */
 export const PREFERRED_NODE = `${ANNOTATION_PREFIX}preferred-node`;
+/** The annotation that turns off a Service's connection test, with the value "false". */
+export const CONNECTION_TEST = `${ANNOTATION_PREFIX}connection-test`;
 /** The annotation in which the controller records the pool that a Service's IP came from. */
 export const IP_ALLOCATED_FROM_POOL = `${ANNOTATION_PREFIX}ip-allocated-from-pool`;
 /**
@@ -45,6 +47,7 @@ export const ANNOTATIONS_READ: readonly string[] = [
     REQUESTS.map((suffix) => prefix + suffix),
   ),
   PREFERRED_NODE,
+  CONNECTION_TEST,
   IP_ALLOCATED_FROM_POOL,
   LEGACY_IP_ALLOCATED_FROM_POOL,
 ];
@@ -92,6 +95,11 @@ export function allocatedFromPoolOf({
   return annotations[IP_ALLOCATED_FROM_POOL] ?? annotations[LEGACY_IP_ALLOCATED_FROM_POOL];
 }
 
+/** Whether the Service's annotation turns off its connection test. */
+export function disablesConnectionTest({ annotations }: Pick<ObjectMeta, "annotations">): boolean {
+  return annotations?.[CONNECTION_TEST] === "false";
+}
+
 /**
  * The key of the first annotation that has one of Herald's prefixes, but that Herald doesn't
  * know.
@@ -104,10 +112,13 @@ export function unknownAnnotationKey(
   );
 }
 
-/** A warning about a misspelled annotation, with a suggestion. Undefined if there is none. */
+/** A warning about a misspelled name or value of an annotation. Undefined if there is none. */
 export function unknownAnnotationWarning({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {
+  if (!["true", "false", undefined].includes(annotations[CONNECTION_TEST])) {
+    return `The annotation ${CONNECTION_TEST} has no effect, because it isn't "true" or "false".`;
+  }
   const key = unknownAnnotationKey(annotations);
   if (key === undefined) return undefined;
   const written = bigrams(key);

@@ -1,6 +1,7 @@
 /** Reads the few fields of Kubernetes objects that decide which node announces a Service. */
 import {
   allocatedFromPoolOf,
+  disablesConnectionTest,
   PREFERRED_NODE,
   readServiceAnnotations,
 } from "../config/annotations.ts";
@@ -32,6 +33,7 @@ export function serviceInfo(service: Service): ServiceInfo {
     ...(sharesAddress && { creationOrderKey: `${creationTimestamp} ${key}` }),
     pool: allocatedFromPoolOf(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
+    ...(disablesConnectionTest(service.metadata) && { disablesConnectionTest: true }),
     ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) => nonEmpty(entry.ip)),
     sample: sampleOf(service.spec),
     ...(hasReplaceableAddresses(service) && { isReplaceable: true }),

@@ -65,6 +65,11 @@ export const speakerFlags = defineFlags({
     default: false,
     help: "Answer ping for the VIPs that this node leads. Needs the NET_ADMIN capability",
   },
+  "connection-test": {
+    kind: "bool",
+    default: true,
+    help: "Test the layer 2 Services that other nodes lead, by sending TCP SYNs to their ports",
+  },
   excludel2: {
     ...string,
     default: "/etc/metallb/excludel2.yaml",

@@ -301,6 +301,12 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     });
   });
 
+  test.each([false, null])("passes speaker.connectionTest: %s to the speaker", (connectionTest) => {
+    const objects = renderedObjects({ values: JSON.stringify({ speaker: { connectionTest } }) });
+    const { args } = containerOf(find(objects, "DaemonSet", "herald-speaker"));
+    expect(args?.includes("--connection-test=false")).toBe(connectionTest === false);
+  });
+
   test("gives the speaker one capability, and the controller none", () => {
     const objects = renderedObjects();
     const common = {

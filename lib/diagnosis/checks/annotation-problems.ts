@@ -36,7 +36,7 @@ function* mistakesIn(metadata: ObjectMeta, nodes: ReadonlySet<string>): Iterable
   const { annotations = {}, labels = {} } = metadata;
   const unknown = unknownAnnotationWarning(metadata);
   if (unknown !== undefined) {
-    const nextStep = `Correct the name of the annotation. ${MAY_MOVE}`;
+    const nextStep = `Correct the annotation. ${MAY_MOVE}`;
     yield { reason: "UnknownAnnotation", message: unknown, nextStep };
   }
 

@@ -1,7 +1,7 @@
 /**
  * Connects to the address of a Service as a client would. It resolves the address with ARP or
- * NDP, and sends TCP SYNs to every host that replies. No application notices the test, because it
- * never completes a handshake. RFC 826, RFC 4861, and RFC 9293.
+ * NDP, and sends TCP SYNs to every host that replies. It never completes a handshake, so no
+ * application accepts a connection. RFC 826, RFC 4861, and RFC 9293.
  *
  *     resolve (up to 3 times) --(no answer)--> NoHost
  *         |

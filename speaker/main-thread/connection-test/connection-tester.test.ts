@@ -1,207 +1,18 @@
 import { expect, test } from "vitest";
 import { KubeError } from "../../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../../lib/kube/fake/client-fake.ts";
-import { Informer } from "../../../lib/kube/informer.ts";
-import {
-  type CustomResource,
-  type EndpointSlice,
-  serviceL2Statuses,
-} from "../../../lib/kube/objects.ts";
+import { serviceL2Statuses } from "../../../lib/kube/objects.ts";
 import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 import { AddressTable } from "../../../lib/placement/address-table.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../../lib/runtime/random-fake.ts";
-import { infoOf, linkOf } from "../../election/context-fake.ts";
-import { answerArp } from "../../layer2/responder.ts";
+import { infoOf } from "../../election/context-fake.ts";
 import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
-import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
-import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
-import { isArpFrame, SYN } from "../../wire/tcp-frame.ts";
 import type { TestResult } from "./connection-test.ts";
 import { ConnectionTester } from "./connection-tester.ts";
 import { combineAddresses, combinePorts } from "./service-outcome.ts";
-
-const namespace = "metallb-system";
-const NODES = ["node1", "node2", "node3", "node4"];
-const slice: EndpointSlice = {
-  metadata: {
-    namespace: "default",
-    name: "web-1",
-    labels: { "kubernetes.io/service-name": "web" },
-  },
-  addressType: "IPv4",
-};
-
-type PortState = "open" | "closed" | "filtered";
-
-/** The TCP flags of the answer to a SYN: SYN and ACK, or RST and ACK. */
-const ANSWERS = { open: 0x12, closed: 0x14 } as const;
-/** Offsets in an Ethernet frame with an IPv4 header without options. */
-const AT = { source: 26, target: 30, tcp: 34 } as const;
-
-/** A socket on whose network node1 answers for 10.0.0.80. */
-function leaderWith(ports: ReadonlyMap<number, PortState>): PacketSocket {
-  const mac = parseMacAddress("02:00:00:00:00:01");
-  const waiting: Uint8Array[] = [];
-  return {
-    ...new FakePacketNetwork().open(),
-    send(frame) {
-      if (isArpFrame(frame)) {
-        const macFor = (address: string): MacAddress | undefined =>
-          address === "10.0.0.80" ? mac : undefined;
-        const reply = answerArp(frame, { mac, macFor, tokenFor: () => undefined });
-        if (reply.kind === "frame") waiting.push(reply.bytes);
-        return;
-      }
-      const sent = Buffer.from(frame);
-      const state = ports.get(sent.readUInt16BE(AT.tcp + 2)) ?? "filtered";
-      if (state === "filtered" || sent[AT.tcp + 13] !== SYN) return;
-      const answer = Buffer.from(frame);
-      sent.copy(answer, AT.source, AT.target, AT.tcp);
-      sent.copy(answer, AT.target, AT.source, AT.target);
-      sent.copy(answer, AT.tcp, AT.tcp + 2, AT.tcp + 4);
-      sent.copy(answer, AT.tcp + 2, AT.tcp, AT.tcp + 2);
-      answer.writeUInt32BE((sent.readUInt32BE(AT.tcp + 4) + 1) >>> 0, AT.tcp + 8);
-      answer[AT.tcp + 13] = ANSWERS[state];
-      waiting.push(answer);
-    },
-    receive(buffer) {
-      const frame = waiting.shift();
-      if (frame !== undefined) buffer.set(frame);
-      return frame?.length;
-    },
-  };
-}
-
-/**
- * The connection testers of four nodes. node1 leads the Service default/web, but nothing answers on
- * the network until a test sets `ports`.
- */
-class TesterFixture {
-  readonly client = new FakeKubeClient();
-  readonly clock = new FakeClock();
-  /** The nodes that began a test, in order. */
-  readonly tests: string[] = [];
-  readonly testers: ConnectionTester[];
-  /** The nodes that know that they are the leader. */
-  leaders = ["node1"];
-  /** If set, the leader answers, and the Service has these ports. */
-  ports: Map<number, PortState> | undefined;
-
-  constructor() {
-    const { client, clock } = this;
-    const table = new AddressTable();
-    table.apply([
-      [
-        "default/web",
-        {
-          kind: "announce",
-          addresses: ["10.0.0.80"],
-          candidates: NODES.map((node) => ({ node, score: 0 })),
-          sample: { protocol: "TCP", port: 80, clients: [] },
-        },
-      ],
-    ]);
-    this.testers = NODES.map((node, index) => {
-      const common = {
-        client,
-        clock,
-        random: seededRandom(index + 1),
-        log: silentLogger,
-        namespace,
-      };
-      const statuses: Informer<CustomResource> = new Informer({
-        ...common,
-        type: serviceL2Statuses,
-        onChange: (change) => tester.statusChanged(change),
-      });
-      const tester = new ConnectionTester({
-        ...common,
-        node,
-        table,
-        leads: () => this.leaders.includes(node),
-        podCountOf: () => 2,
-        tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],
-        defaultGateways: () => [],
-        openConnectionTestSockets: () => {
-          this.tests.push(node);
-          if (this.ports !== undefined) return [leaderWith(this.ports), leaderWith(this.ports)];
-          return [new FakePacketNetwork().open(), new FakePacketNetwork().open()];
-        },
-      });
-      tester.onThreadMessage({
-        kind: "started",
-        interfaces: [
-          {
-            name: "eth0",
-            index: 2,
-            mac: "02:00:00:00:00:02",
-            usable: true,
-            addresses: [{ address: "10.0.0.2", prefixLength: 24 }],
-          },
-        ],
-      });
-      for (const other of NODES) {
-        if (other !== node) {
-          tester.onThreadMessage({
-            kind: "member",
-            node: other,
-            state: "alive",
-            before: undefined,
-          });
-        }
-      }
-      statuses.start();
-      return tester;
-    });
-    const [serviceNamespace, serviceName] = ["default", "web"];
-    const labels = {
-      "metallb.io/service-name": serviceName,
-      "metallb.io/service-namespace": serviceNamespace,
-    };
-    client.put(serviceL2Statuses, {
-      metadata: { namespace, name: "l2-1", labels },
-      status: { node: "node1", serviceName, serviceNamespace, mac: "02:00:00:00:00:01" },
-    });
-  }
-
-  patchStatus(fields: object): void {
-    const object = this.client.peekAll(serviceL2Statuses)[0] ?? expect.unreachable();
-    this.client.put(serviceL2Statuses, {
-      ...object,
-      status: { ...Object(object.status), ...fields },
-    });
-  }
-
-  /** Simulates a partition: node4 and the other nodes see each other in this state from now on. */
-  isolateNode4(state: "down" | "away"): void {
-    for (const [index, tester] of this.testers.entries()) {
-      for (const node of NODES[index] === "node4" ? NODES.slice(0, 3) : ["node4"]) {
-        tester.onThreadMessage({ kind: "member", node, state, before: "alive" });
-      }
-    }
-  }
-
-  /** Gives these nodes an address in the VIP's subnet, and all others one in another subnet. */
-  putInSubnet(...inside: string[]): void {
-    for (const [index, node] of NODES.entries()) {
-      const interfaces = [linkOf("b", inside.includes(node) ? "10.0.0.2" : "192.0.2.2")];
-      this.testers[index]?.onThreadMessage({ kind: "interfaces", interfaces });
-      for (const other of this.testers.toSpliced(index, 1)) {
-        other.onThreadMessage({ kind: "memberInfo", node, info: infoOf("b", interfaces) });
-      }
-    }
-  }
-
-  get patches(): number {
-    return this.client.calls.filter(({ verb }) => verb === "patch").length;
-  }
-
-  async pass(ms: number): Promise<void> {
-    for (let passed = 0; passed < ms; passed += 100) await this.clock.advance(100);
-  }
-}
+import { namespace, NODES, type PortState, TesterFixture } from "./testers-fake.ts";
 
 test("one speaker tests the Service, and confirms a failure", async () => {
   const fixture = new TesterFixture();
@@ -309,9 +120,7 @@ test("tests again if the pods change during a test", async () => {
   const fixture = new TesterFixture();
   await fixture.pass(1_200);
   expect(fixture.tests).toHaveLength(1);
-  for (const tester of fixture.testers) {
-    tester.endpointsChanged({ kind: "updated", object: slice, previous: slice });
-  }
+  fixture.setPods(2);
   await fixture.pass(8_000);
   expect(fixture.tests).toHaveLength(3);
 });
@@ -410,6 +219,7 @@ test("tests a new Service soon, however many others fail", async () => {
     table,
     leads: () => false,
     podCountOf: () => 2,
+    isTurnedOff: () => false,
     tcpPortsOf: () => [80],
     defaultGateways: () => [],
     openConnectionTestSockets: (_index, target) => {
@@ -509,4 +319,101 @@ test("another failure replaces the known one only if it lasts", async () => {
   ports.set(80, "filtered");
   await fixture.pass(60_000);
   expect(fixture.patches).toBe(before + 1);
+});
+
+function withOnePod(state: PortState, addresses?: string[]): TesterFixture {
+  const fixture = new TesterFixture(addresses);
+  fixture.pods = 1;
+  fixture.ports = new Map([[22, state]]);
+  return fixture;
+}
+
+test.each<[PortState, TestResult, number, number]>([
+  ["open", "Connected", 1, 30_000],
+  ["closed", "Refused", 2, 30_000],
+  ["filtered", "Silence", 2, 50_000],
+])("one pod whose port is %s gives %s, with %i SYNs in %i ms", async (state, result, syns, ms) => {
+  const fixture = withOnePod(state);
+  await fixture.pass(10_000);
+  expect(fixture.result).toBe(result);
+  fixture.ports?.set(22, "open");
+  for (let change = 0; change < 20; change++) {
+    fixture.setPods(1);
+    await fixture.pass(3_000);
+  }
+  expect([fixture.result, fixture.mostSynsWithin(ms)]).toEqual(["Connected", syns]);
+});
+
+test.each<[PortState[], TestResult]>([
+  [["filtered", "open"], "Connected"],
+  [["closed", "open"], "Connected"],
+  [["filtered", "closed"], "Refused"],
+  [["closed", "filtered"], "Refused"],
+])("two SYNs that find one pod %j give %s", async (answers, result) => {
+  const fixture = withOnePod("filtered");
+  fixture.nextAnswers = [...answers];
+  await fixture.pass(30_000);
+  expect([fixture.result, fixture.syns.length, fixture.patches]).toEqual([result, 2, 1]);
+});
+
+test("a lost SYN doesn't hide that one pod listens on its second address", async () => {
+  const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
+  const ofSecond: PortState[] = ["open", "open", "filtered", "open"];
+  fixture.nextAnswers = ofSecond.flatMap((state) => ["closed", state]);
+  await fixture.pass(50_000);
+  expect([fixture.result, fixture.nextAnswers, fixture.patches]).toEqual(["Refused", [], 1]);
+});
+
+test("a new tester keeps the cooldown of the former one", async () => {
+  const fixture = withOnePod("closed");
+  await fixture.pass(5_000);
+  fixture.putInSubnet("node1", "node2");
+  fixture.setPods(1);
+  await fixture.pass(40_000);
+  expect([fixture.tests.at(-1), fixture.mostSynsWithin(30_000)]).toEqual(["node2", 2]);
+});
+
+test("a test that a user asks for doesn't wait for the cooldown", async () => {
+  const fixture = withOnePod("open");
+  await fixture.pass(5_000);
+  fixture.patchStatus({ test: undefined });
+  await fixture.pass(2_000);
+  expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 2]);
+});
+
+test.each([3_000, 6_000])("a failure ends soon if the only pod is back after %i ms", async (ms) => {
+  const fixture = withOnePod("open");
+  await fixture.pass(5_000);
+  fixture.nextAnswers = times(2, "closed");
+  fixture.setPods(0);
+  await fixture.pass(ms);
+  fixture.setPods(1);
+  await fixture.pass(4_000);
+  expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 4]);
+});
+
+test.each([
+  ["during a test", 1_200],
+  ["after a failure", 5_000],
+])("turned off %s, the test sends nothing and has no result until it's on", async (_when, ms) => {
+  const fixture = withOnePod("closed");
+  await fixture.pass(ms);
+  const before = fixture.tests.length;
+  fixture.annotate(false);
+  await fixture.pass(3_000);
+  expect(fixture.result).toBeUndefined();
+  const { patches } = fixture;
+  await fixture.pass(130_000);
+  expect([fixture.tests.length, fixture.patches]).toEqual([before, patches]);
+  fixture.annotate(true);
+  await fixture.pass(5_000);
+  expect(fixture.result).toBe("Refused");
+});
+
+test("speakers that start with the test turned off remove an earlier result", async () => {
+  const fixture = withOnePod("closed");
+  fixture.isTurnedOff = true;
+  fixture.patchStatus({ test: { from: "node2", result: "Refused" } });
+  await fixture.pass(3_000);
+  expect([fixture.result, fixture.tests]).toEqual([undefined, []]);
 });

@@ -15,5 +15,7 @@ export interface ConnectionTesterOptions extends TestSystem {
   readonly leads: (service: string) => boolean;
   /** Number of the Service's endpoints that get traffic. */
   readonly podCountOf: (service: string) => number;
+  /** Whether the user has turned the test off, for the Service or for the cluster. */
+  readonly isTurnedOff: (service: string) => boolean;
   readonly tcpPortsOf: (service: string) => readonly number[];
 }

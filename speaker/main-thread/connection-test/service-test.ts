@@ -71,13 +71,41 @@ async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | 
   let outcome: TestOutcome | undefined;
   for (let run = 0; run < MAX_RUNS; run += 1) {
     if (run > 0) await sleep(test.clock, CONFIRM_DELAY_MS);
-    if (test.isCanceled()) break;
+    if (test.podCountOf(test.service) <= 1) return testPortOfOnePod(test, port);
     const previous = outcome?.result;
     const isShort = run === 0 && expected === "Connected";
-    outcome = await testAddresses(test, port, isShort ? shortTestAttempts(test) : MAX_ATTEMPTS);
+    const attempts = isShort ? shortTestAttempts(test) : MAX_ATTEMPTS;
+    const outcomes = await testAddresses(test, port, attempts);
+    outcome = outcomes && combineAddresses(outcomes);
     if (outcome === undefined || outcome.result === expected || outcome.result === previous) break;
   }
   return outcome;
+}
+
+/**
+ * Tests a port with one SYN for each address, and with a second one if the result is in doubt. More
+ * would reach no other pod. And the pod can be a virtual machine that limits the connections from
+ * each source IP, which the test shares with all clients that kube-proxy masquerades.
+ */
+async function testPortOfOnePod(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
+  const first = await testAddresses(test, port, 1);
+  if (first === undefined) return undefined;
+  const outcome = combineAddresses(first);
+  const isExpected = outcome.result === expectedResult(test.leader, port);
+  // A lost SYN can also change the details of an expected result, such as which addresses work.
+  const isComplete = first.every(isAnswered);
+  if (outcome.result === "Connected" || (isExpected && isComplete)) return outcome;
+
+  await sleep(test.clock, CONFIRM_DELAY_MS);
+  const second = await testAddresses(test, port, 1);
+  if (second === undefined) return undefined;
+  return isComplete && !second.every(isAnswered) ? outcome : combineAddresses(second);
+}
+
+/** Whether a connection was accepted, refused, or ended with an ICMP error of the leader. */
+function isAnswered({ result, connections }: TestOutcome): boolean {
+  if (result === "NotForwarded") return true;
+  return connections !== undefined && connections.connected + connections.refused > 0;
 }
 
 /** The port's result in the leader's status. A port that the status doesn't name should work. */
@@ -88,8 +116,7 @@ function expectedResult({ test }: LeaderStatus, port: number): string | undefine
 
 /** Number of connections in a short test, which is the first test of a port that should work. */
 function shortTestAttempts({ service, podCountOf }: ServiceTest): number {
-  const pods = podCountOf(service);
-  return pods === 0 ? MAX_ATTEMPTS : Math.min(ATTEMPTS_PER_POD * pods, MAX_ATTEMPTS);
+  return Math.min(ATTEMPTS_PER_POD * podCountOf(service), MAX_ATTEMPTS);
 }
 
 /**
@@ -100,12 +127,13 @@ async function testAddresses(
   test: ServiceTest,
   port: number,
   attempts: number,
-): Promise<TestOutcome | undefined> {
+): Promise<TestOutcome[] | undefined> {
   const { addresses = [], sample } = test.table.announcementOf(test.service) ?? {};
   if (sample === undefined || sample.clients.length > 0) return undefined;
   const { mac, interfaces = [] } = test.leader;
   const outcomes: TestOutcome[] = [];
   for (const [index, address] of addresses.entries()) {
+    if (test.isCanceled()) return undefined;
     // The leader's status has only one MAC address, of an interface on which the leader answers for
     // the Service's first address. For other addresses, or with several interfaces, any MAC address
     // may be right.
@@ -116,5 +144,5 @@ async function testAddresses(
     outcomes.push(addresses.length > 1 ? { ...outcome, address } : outcome);
     if (outcome.result !== "Connected" && outcome.result !== "Refused") break;
   }
-  return combineAddresses(outcomes);
+  return outcomes;
 }

@@ -1,7 +1,7 @@
 /**
  * Decides when each Service is tested. A Service has one deadline. An event can only bring it
  * forward, and the start of a test sets it to the regular interval. For example, in a small
- * cluster, with an application that starts to listen late (times are rounded):
+ * cluster, with two pods that start to listen late (times are rounded):
  *
  *     Time  What happens                                  Next test
  *      0 s  A leader's status appears, without a result    1 s  NEW_LEADER_DELAY_MS
@@ -13,10 +13,12 @@
  *     23 s  A test starts, and ends with Connected        83 s  INTERVAL_MS
  *
  * Every speaker keeps the deadlines of all Services, because it can become their tester at any
- * time. A rate limit delays the tests if too many are due.
+ * time. A rate limit delays the tests if too many are due, and a Service with one pod has a
+ * cooldown after each test.
  */
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { Deadlines } from "../../state-machine/deadlines.ts";
+import type { TestResult } from "./connection-test.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { portsToTest } from "./service-outcome.ts";
 import type { TesterView } from "./tester-view.ts";
@@ -38,6 +40,15 @@ const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as
  * fault, the speakers can disagree about who is alive, so that none of them takes that test.
  */
 const RETRY_MS = { newFailure: 5_000, noResult: 15_000, sameFailure: 30_000 } as const;
+/**
+ * The shortest time between two tests of a Service with one pod, which can be a virtual machine
+ * with `ufw limit`. That allows five connections in 30 seconds: two of a test, and three of
+ * clients.
+ *
+ * `Silence` can mean that the limit is exceeded. It then counts each rejected SYN twice, so with a
+ * client that tries every 10 seconds, an earlier test would keep it exceeded.
+ */
+const COOLDOWN_MS = { usual: 30_000, afterSilence: 50_000 } as const;
 /**
  * A Service with up to this many ports is tested at the regular interval. One with twice as many is
  * tested half as often, and so on, so that it costs no more than a few other Services.
@@ -64,6 +75,8 @@ export class TestSchedule {
   readonly #startTest: StartTest;
   /** When each Service with a leader is tested next. */
   readonly #deadlines = new Deadlines();
+  /** When the cooldown of each Service with one pod ends. */
+  readonly #cooldowns = new Map<string, number>();
   /** The Services that this speaker is testing now. */
   readonly #running = new Set<string>();
   /** The earliest time at which the rate limit allows the test of another port. */
@@ -87,9 +100,13 @@ export class TestSchedule {
   /** Schedules or cancels the test of a Service after one of its ServiceL2Statuses has changed. */
   statusChanged(service: string): void {
     const leader = this.#cluster.leaderOf(service);
+    // Without a result, a user has asked for a test, or a new leader gives it another source IP.
+    if (leader?.test === undefined) this.#cooldowns.delete(service);
     if (leader === undefined) return this.#deadlines.clear(service);
     if (leader.test === undefined) return this.#testWithin(service, NEW_LEADER_DELAY_MS);
+    if (leader.test.from !== this.#options.node) this.startCooldown(service, leader.test.result);
     if (this.#deadlines.get(service) !== undefined) return;
+    if (this.#options.isTurnedOff(service)) return this.turnedOnOrOff(service);
     // A speaker that starts finds many Services with a result. Spread them over the interval.
     this.#testWithin(service, this.#intervalMs() * this.#options.random.next());
   }
@@ -97,6 +114,19 @@ export class TestSchedule {
   /** Schedules an early test after a change of the Service or its pods, if it has a leader. */
   serviceChanged(service: string): void {
     if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
+  }
+
+  /** Makes a Service due soon, despite a cooldown, so that it gets or loses its result. */
+  turnedOnOrOff(service: string): void {
+    this.#cooldowns.delete(service);
+    this.serviceChanged(service);
+  }
+
+  /** Delays the next test of a Service that was just tested, if it has one pod. */
+  startCooldown(service: string, result: TestResult | undefined): void {
+    const { clock, podCountOf } = this.#options;
+    const ms = result === "Silence" ? COOLDOWN_MS.afterSilence : COOLDOWN_MS.usual;
+    if (podCountOf(service) === 1) this.#cooldowns.set(service, clock.now() + ms);
   }
 
   /** Schedules an early test of a Service whose test has just failed, or hasn't run. */
@@ -155,6 +185,12 @@ export class TestSchedule {
         this.#deadlines.set(service, now + CHANGE_DELAY_MS);
         continue;
       }
+      const cooldownEnd = this.#cooldowns.get(service) ?? now;
+      if (now < cooldownEnd && this.#options.podCountOf(service) === 1) {
+        this.#deadlines.set(service, cooldownEnd);
+        continue;
+      }
+      this.#cooldowns.delete(service);
       this.#deadlines.set(service, now + this.#intervalMs() * this.#portFactor(service));
       const test = this.#startTest(service);
       if (test === undefined) continue;

@@ -36,6 +36,7 @@ const SETTINGS = {
   failback: "sticky",
   connectionDraining: false,
   answerPing: false,
+  connectionTest: true,
 };
 const CHART_LABELS = {
   "app.kubernetes.io/name": "metallb",

@@ -102,3 +102,17 @@ test("the pods of a Service include terminating ones that serve, but no failing 
   });
   expect(counts).toEqual([2]);
 });
+
+test("a dual-stack pod counts once", async () => {
+  const counts: number[] = [];
+  await reconciledAfter(serviceWith(), 1, (reconciler) => {
+    const slice = sliceWith(1);
+    const metadata = { ...slice.metadata, name: "web-ipv6" };
+    reconciler.endpointsChanged({
+      kind: "added",
+      object: { ...slice, metadata, addressType: "IPv6" },
+    });
+    counts.push(reconciler.endpointCountOf(KEY));
+  });
+  expect(counts).toEqual([1]);
+});

@@ -11,6 +11,7 @@ import { LivePage } from "../../../lab/observers/live-page.ts";
 import { WITHIN, eventsOf, expectAddress, serviceOf } from "../../../lab/observers/observe.ts";
 import { CHECKOUT, NODE, programPath, searchPath } from "../../../lab/programs.ts";
 import { advertisement } from "../../../lab/resources.ts";
+import { CONNECTION_TEST } from "../../../lib/config/annotations.ts";
 import { auditArgs } from "../checker/api-traffic.ts";
 import { Checker } from "../checker/checker.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
@@ -242,6 +243,33 @@ describeOnLab(
         { ...WITHIN, what: "the same messages on the page" },
       );
       assert.deepEqual(await page.close(), []);
+      await lab().kubectl([
+        "annotate",
+        "--overwrite",
+        "service/closed",
+        `${CONNECTION_TEST}=false`,
+      ]);
+      try {
+        await testEndsWith(lab(), "closed", 2, /turns the test off/);
+        await eventually(
+          async () => {
+            assert.match(JSON.stringify(await serviceOf(lab(), "closed")), /turns the test off/);
+            const selector = "--selector=metallb.io/service-name=closed";
+            const status = await lab().kubectl([
+              "get",
+              "servicel2statuses",
+              "-A",
+              selector,
+              "-oyaml",
+            ]);
+            assert.doesNotMatch(status, /Refused/);
+          },
+          { ...WITHIN, what: "the end of the failure" },
+        );
+      } finally {
+        await lab().kubectl(["annotate", "service/closed", `${CONNECTION_TEST}-`]);
+      }
+      await found(lab(), "ConnectionRefused closed");
       // When another machine takes an address later, nothing changes in the cluster that would
       // start a connection test. So the user runs `kubectl herald test`.
       await testEndsWith(lab(), "first", 0, /^1 of 1 Service is reachable\.\n/);
