@@ -16,7 +16,9 @@ import { REQUIRED_WORK, Workload } from "./workload.ts";
 const ROUNDS = 24;
 /** These rounds cover the first hour, after which some code runs for the first time. */
 const WARM_UP_ROUNDS = 8;
-const READINGS_PER_ROUND = 2;
+const READINGS_PER_ROUND = 3;
+/** The time before each reading, in which work in progress ends, such as a connection test. */
+const BETWEEN_READINGS_MS = 1_000;
 
 type Result = "passed" | "failed" | "interrupted";
 
@@ -47,6 +49,7 @@ async function check(): Promise<Result> {
     for (const [observed, rounds] of history) {
       const readings: Reading[] = [];
       while (readings.length < READINGS_PER_ROUND) {
+        await observed.ask({ kind: "skip", ms: BETWEEN_READINGS_MS });
         const { used, work } = (await observed.ask({ kind: "read" })) as Reading;
         readings.push({ used, work: { ...counted, ...work } });
       }
