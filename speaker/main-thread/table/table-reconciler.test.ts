@@ -89,9 +89,13 @@ test.each<[string, Service["spec"], string[]]>([
   expect(reconciled).toEqual(expected);
 });
 
-test("the pods of a Service include terminating ones that serve, but no failing ones", async () => {
+test.each([
+  [true, 1],
+  [false, 2],
+])("terminating pods count only without a ready one (ready: %s)", async (ready, expected) => {
   const failing = { ready: false, serving: false };
-  const endpoints = [{}, { ready: false, serving: true }, failing, failing].map((conditions) => ({
+  const terminating = { ready: false, serving: true };
+  const endpoints = [ready ? {} : failing, terminating, terminating, failing].map((conditions) => ({
     addresses: [],
     conditions,
   }));
@@ -100,7 +104,7 @@ test("the pods of a Service include terminating ones that serve, but no failing 
     reconciler.endpointsChanged({ kind: "added", object: { ...sliceWith(0), endpoints } });
     counts.push(reconciler.endpointCountOf(KEY));
   });
-  expect(counts).toEqual([2]);
+  expect(counts).toEqual([expected]);
 });
 
 test("a dual-stack pod counts once", async () => {
