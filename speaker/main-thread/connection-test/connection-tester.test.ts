@@ -364,6 +364,15 @@ test("a lost SYN doesn't hide that one pod listens on its second address", async
   expect([fixture.result, fixture.nextAnswers, fixture.patches]).toEqual(["Refused", [], 1]);
 });
 
+test("a lost SYN doesn't blame the first address of one pod if only the second fails", async () => {
+  const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
+  fixture.nextAnswers = ["open", "filtered", "filtered"];
+  await fixture.pass(15_000);
+  expect(fixture.client.peekAll(serviceL2Statuses)).toMatchObject([
+    { status: { test: { result: "Silence", address: "10.0.0.81" } } },
+  ]);
+});
+
 test("a new tester keeps the cooldown of the former one", async () => {
   const fixture = withOnePod("closed");
   await fixture.pass(5_000);

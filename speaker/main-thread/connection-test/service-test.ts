@@ -99,7 +99,8 @@ async function testPortOfOnePod(test: ServiceTest, port: number): Promise<TestOu
   await sleep(test.clock, CONFIRM_DELAY_MS);
   const second = await testAddresses(test, port, 1);
   if (second === undefined) return undefined;
-  return isComplete && !second.every(isAnswered) ? outcome : combineAddresses(second);
+  const hasLostSyn = second.filter(isAnswered).length < first.filter(isAnswered).length;
+  return hasLostSyn ? outcome : combineAddresses(second);
 }
 
 /** Whether a connection was accepted, refused, or ended with an ICMP error of the leader. */
