@@ -22,6 +22,9 @@ jobs:
           sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
           chmod o+x "$HOME"
       - run: sudo env "PATH=$PATH" CI=true make test-e2e
+      # After a timeout, kind's logs can still belong to root, and be unreadable for the upload.
+      - if: failure() || cancelled()
+        run: sudo scripts/restore-owner
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
