@@ -374,9 +374,11 @@ describe("a leader", () => {
   test.each([
     [1_500, 4_000],
     [3_900, 4_900],
-  ])("17. a defense that is deferred at %d ms also waits for a member's claims", (now, at) => {
+    [4_000, 4_000],
+  ])("17. a member that may win announces at %d ms, and is answered at %d ms", (now, at) => {
     const event = { kind: "otherAnnouncerSeen", mac: macOf("b") } as const;
-    const next = react({ ...leader, defendedAt: 1_000 }, event, { mayLoseTo: () => true }, now);
+    const deferred = { ...leader, defendedAt: 1_000, refreshAt: 4_000 };
+    const next = react(deferred, event, { mayLoseTo: () => true }, now);
     expect(next.action).toBeUndefined();
     expect(next.state).toMatchObject({ refreshAt: at });
   });
