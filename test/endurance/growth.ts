@@ -32,7 +32,11 @@ export interface Finding {
 export function judge(rounds: readonly (readonly Reading[])[], required: Work): Finding[] {
   const growth = (Object.keys(LIMITS) as (keyof typeof LIMITS)[]).map((name) => {
     const lowest = rounds.map((readings) => Math.min(...readings.map(({ used }) => used[name])));
-    const perRound = slope(lowest);
+    // A leak shows in both halves of the run. A buffer that grows once, by 64 KiB or more, doesn't.
+    const middle = lowest.length / 2;
+    const perRound = Math.min(
+      ...[lowest, lowest.slice(0, middle), lowest.slice(middle)].map(slope),
+    );
     const text = `${name}: grows by ${perRound.toFixed(1)} in a round (at most ${LIMITS[name]})`;
     return { text, isFailure: !(perRound <= LIMITS[name]) };
   });

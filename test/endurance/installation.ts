@@ -21,8 +21,11 @@ const SERVICES = [1, 2, 3, 4, 5, 6];
 /** The VIPs of all Services. */
 export const VIPS = SERVICES.flatMap((last) => [`172.20.5.${last}`, `fd00:20::5:${last}`]);
 
-/** V8 compiles each function only once. Otherwise, it adds and drops code for hours. */
 const V8_FLAGS = [
+  "--expose-gc",
+  // Otherwise, other threads still free memory when a garbage collection has returned.
+  "--single-threaded-gc",
+  // V8 compiles each function only once. Otherwise, it adds and drops code for hours.
   "--no-turbofan",
   "--no-maglev",
   "--always-sparkplug",
@@ -143,7 +146,7 @@ async function startHerald(lab: Lab): Promise<void> {
   await lab.apply(forWebhooks.join("---\n"));
 
   const dist = process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist");
-  const node = [NODE, ...V8_FLAGS, "--expose-gc", "--require", preload];
+  const node = [NODE, ...V8_FLAGS, "--require", preload];
   const overridesOf = (program: string): Record<string, ProgramOverride> =>
     Object.fromEntries(
       lab.nodes.map((host) => {

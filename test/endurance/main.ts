@@ -52,8 +52,8 @@ async function check(): Promise<Result> {
         await observed.ask({ kind: "skip", ms: BETWEEN_READINGS_MS });
         const { used, work } = (await observed.ask({ kind: "read" })) as Reading;
         readings.push({ used, work: { ...counted, ...work } });
+        console.log(`round ${round}, ${observed.name}: ${JSON.stringify(used)}`);
       }
-      console.log(`round ${round}, ${observed.name}: ${JSON.stringify(readings.at(-1)?.used)}`);
       if (round > WARM_UP_ROUNDS) rounds.push(readings);
     }
   }

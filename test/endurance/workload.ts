@@ -57,6 +57,8 @@ const FRAMES = {
   connectionTests: "ip daddr 172.20.5.0/24 tcp flags == syn",
 };
 const HEALTH_PORTS = [17472, 17473];
+/** The options of a request that reuses its connection. */
+const KEEP_ALIVE = { agent: new https.Agent({ keepAlive: true }), localAddress: undefined };
 
 /** A pod's interface comes and goes, and a router advertisement renews an address. */
 const INTERFACE_CHANGES = `link add cali1 up type veth peer name cali2
@@ -120,7 +122,9 @@ export class Workload {
       }
     });
     for (const port of Object.values(METRICS_PORT)) {
-      await repeat(40, () => this.#send(`https://127.0.0.1:${port}/metrics`));
+      const url = `https://127.0.0.1:${port}/metrics`;
+      await repeat(20, () => this.#send(url));
+      await repeat(20, () => this.#send(url, KEEP_ALIVE));
     }
     await repeat(10, () => this.#callWebhook());
     await repeat(20, async (index) => {
@@ -153,7 +157,7 @@ export class Workload {
 
   async #update(path: string, patch: object): Promise<void> {
     const headers = { "content-type": "application/merge-patch+json" };
-    const options = { method: "PATCH", headers, agent: https.globalAgent, localAddress: undefined };
+    const options = { method: "PATCH", headers, ...KEEP_ALIVE };
     await this.#send(`https://172.20.0.2:6443${path}`, options, patch);
     this.#done.updates++;
   }
