@@ -63,6 +63,8 @@ const WITHOUT_CLUSTER = {
   testTimeout: 300_000,
   hookTimeout: 300_000,
   setupFiles: ["test/seed-setup.ts"],
+  // Helm and kubectl print this if kube-apiserver aborts a request after a panic or a timeout.
+  retry: { count: 1, condition: /stream ID \d+; INTERNAL_ERROR; received from peer/ },
   expect: { poll: { timeout: PATIENCE_MS } },
   // Vitest leaves one CPU unused otherwise.
   maxWorkers: "100%",

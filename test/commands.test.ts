@@ -112,6 +112,10 @@ function run(command: string, changes: Readonly<Record<string, string>>): Result
 test("both commands together run each file once, and name retries and allowed skips", () => {
   const { status, summary, stdout, checkout } = run(".ci/run", {
     "new-directory/new.test.ts": testFile('test("passes", () => console.log("chatter"));'),
+    "test/image/image.test.ts": FAILS_ONCE.replace(
+      "the first try",
+      "stream error: stream ID 33; INTERNAL_ERROR; received from peer",
+    ),
     "test/kind/new.test.ts": FAILS_ONCE,
     "test/lab/walkthrough/walkthrough.test.ts": FAILS_ONCE,
     "test/lab/new/new.test.ts": testFile('test.skip("not on this system: needs VRF", () => {});'),
@@ -122,6 +126,7 @@ test("both commands together run each file once, and name retries and allowed sk
   expect(summary).toMatch(/\n7 passed, 0 failed\n$/);
   const ran = readFileSync(join(checkout, "ran"), "utf8").trim().split("\n");
   expect(ran.toSorted()).toEqual(Object.keys(TESTS));
+  expect(summary).toContain("needed a retry: test/image/image.test.ts > fails once: stream error");
   expect(summary).toContain("needed a retry: test/kind/new.test.ts > fails once: the first try");
   expect(summary).toContain(
     "needed a retry: test/lab/walkthrough/walkthrough.test.ts > fails once",
