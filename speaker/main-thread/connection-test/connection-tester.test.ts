@@ -358,8 +358,8 @@ test.each<[PortState[], TestResult]>([
 
 test("a lost SYN doesn't hide that one pod listens on its second address", async () => {
   const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
-  const ofSecond: PortState[] = ["open", "open", "filtered", "open"];
-  fixture.nextAnswers = ofSecond.flatMap((state) => ["closed", state]);
+  const firstTest: PortState[] = ["closed", "open", "closed"];
+  fixture.nextAnswers = [...firstTest, "closed", "filtered", "closed", "open"];
   await fixture.pass(50_000);
   expect([fixture.result, fixture.nextAnswers, fixture.patches]).toEqual(["Refused", [], 1]);
 });
@@ -370,6 +370,19 @@ test("a lost SYN doesn't blame the first address of one pod if only the second f
   await fixture.pass(15_000);
   expect(fixture.client.peekAll(serviceL2Statuses)).toMatchObject([
     { status: { test: { result: "Silence", address: "10.0.0.81" } } },
+  ]);
+});
+
+test.each<[PortState[], string]>([
+  [["open", "closed", "closed"], "10.0.0.81"],
+  [["closed", "open", "closed"], "10.0.0.80"],
+])("only the failing address of one pod gets a second SYN: %j", async (answers, address) => {
+  const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
+  fixture.nextAnswers = [...answers];
+  await fixture.pass(15_000);
+  expect(fixture.syns).toHaveLength(3);
+  expect(fixture.client.peekAll(serviceL2Statuses)).toMatchObject([
+    { status: { test: { result: "Refused", address } } },
   ]);
 });
 

@@ -97,7 +97,8 @@ async function testPortOfOnePod(test: ServiceTest, port: number): Promise<TestOu
   if (outcome.result === "Connected" || (isExpected && isComplete)) return outcome;
 
   await sleep(test.clock, CONFIRM_DELAY_MS);
-  const second = await testAddresses(test, port, 1);
+  const working = first.filter(({ result }) => result === "Connected");
+  const second = await testAddresses(test, port, 1, working);
   if (second === undefined) return undefined;
   const hasLostSyn = second.filter(isAnswered).length < first.filter(isAnswered).length;
   return hasLostSyn ? outcome : combineAddresses(second);
@@ -123,11 +124,14 @@ function shortTestAttempts({ service, podCountOf }: ServiceTest): number {
 /**
  * Tests one port once on each of the Service's addresses. Undefined if a test from this node can't
  * prove anything, as when the Service admits only certain clients.
+ *
+ * @param known outcomes to reuse, so that their addresses get no further SYN
  */
 async function testAddresses(
   test: ServiceTest,
   port: number,
   attempts: number,
+  known: readonly TestOutcome[] = [],
 ): Promise<TestOutcome[] | undefined> {
   const { addresses = [], sample } = test.table.announcementOf(test.service) ?? {};
   if (sample === undefined || sample.clients.length > 0) return undefined;
@@ -140,7 +144,9 @@ async function testAddresses(
     // may be right.
     const leader = index === 0 && interfaces.length < 2 ? mac : undefined;
     const tested = { target: parseIpAddress(address), port, leader, attempts };
-    const outcome = await runTest(tested, test.cluster.interfaces, test);
+    const outcome =
+      known.find((each) => each.address === address) ??
+      (await runTest(tested, test.cluster.interfaces, test));
     if (outcome === undefined) continue;
     outcomes.push(addresses.length > 1 ? { ...outcome, address } : outcome);
     if (outcome.result !== "Connected" && outcome.result !== "Refused") break;
