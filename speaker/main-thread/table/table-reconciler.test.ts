@@ -89,10 +89,7 @@ test.each<[string, Service["spec"], string[]]>([
   expect(reconciled).toEqual(expected);
 });
 
-test.each([
-  [true, 1],
-  [false, 2],
-])("terminating pods count only without a ready one (ready: %s)", async (ready, expected) => {
+test.each([true, false])("a pod that is replaced counts once (ready: %s)", async (ready) => {
   const failing = { ready: false, serving: false };
   const terminating = { ready: false, serving: true };
   const endpoints = [ready ? {} : failing, terminating, terminating, failing].map((conditions) => ({
@@ -104,7 +101,7 @@ test.each([
     reconciler.endpointsChanged({ kind: "added", object: { ...sliceWith(0), endpoints } });
     counts.push(reconciler.endpointCountOf(KEY));
   });
-  expect(counts).toEqual([expected]);
+  expect(counts).toEqual([1]);
 });
 
 test("a dual-stack pod counts once", async () => {
