@@ -330,7 +330,7 @@ function withOnePod(state: PortState, addresses?: string[]): TesterFixture {
 
 test.each<[PortState, TestResult, number, number]>([
   ["open", "Connected", 1, 30_000],
-  ["closed", "Refused", 2, 30_000],
+  ["closed", "Refused", 1, 30_000],
   ["filtered", "Silence", 2, 50_000],
 ])("one pod whose port is %s gives %s, with %i SYNs in %i ms", async (state, result, syns, ms) => {
   const fixture = withOnePod(state);
@@ -346,9 +346,7 @@ test.each<[PortState, TestResult, number, number]>([
 
 test.each<[PortState[], TestResult]>([
   [["filtered", "open"], "Connected"],
-  [["closed", "open"], "Connected"],
   [["filtered", "closed"], "Refused"],
-  [["closed", "filtered"], "Refused"],
 ])("two SYNs that find one pod %j give %s", async (answers, result) => {
   const fixture = withOnePod("filtered");
   fixture.nextAnswers = [...answers];
@@ -358,31 +356,23 @@ test.each<[PortState[], TestResult]>([
 
 test("a lost SYN doesn't hide that one pod listens on its second address", async () => {
   const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
-  const firstTest: PortState[] = ["closed", "open", "closed"];
-  fixture.nextAnswers = [...firstTest, "closed", "filtered", "closed", "open"];
+  const firstTest: PortState[] = ["closed", "open"];
+  fixture.nextAnswers = [...firstTest, "closed", "filtered", "open"];
   await fixture.pass(50_000);
   expect([fixture.result, fixture.nextAnswers, fixture.patches]).toEqual(["Refused", [], 1]);
 });
 
-test("a lost SYN doesn't blame the first address of one pod if only the second fails", async () => {
-  const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
-  fixture.nextAnswers = ["open", "filtered", "filtered"];
-  await fixture.pass(15_000);
-  expect(fixture.client.peekAll(serviceL2Statuses)).toMatchObject([
-    { status: { test: { result: "Silence", address: "10.0.0.81" } } },
-  ]);
-});
-
-test.each<[PortState[], string]>([
-  [["open", "closed", "closed"], "10.0.0.81"],
-  [["closed", "open", "closed"], "10.0.0.80"],
-])("only the failing address of one pod gets a second SYN: %j", async (answers, address) => {
+test.each<[PortState[], TestResult, string]>([
+  [["open", "filtered", "filtered"], "Silence", "10.0.0.81"],
+  [["open", "closed"], "Refused", "10.0.0.81"],
+  [["closed", "filtered", "open"], "Refused", "10.0.0.80"],
+])("only a silent address of one pod gets a second SYN: %j", async (answers, result, address) => {
   const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
   fixture.nextAnswers = [...answers];
   await fixture.pass(15_000);
-  expect(fixture.syns).toHaveLength(3);
+  expect(fixture.syns).toHaveLength(answers.length);
   expect(fixture.client.peekAll(serviceL2Statuses)).toMatchObject([
-    { status: { test: { result: "Refused", address } } },
+    { status: { test: { result, address } } },
   ]);
 });
 
@@ -392,7 +382,7 @@ test("a new tester keeps the cooldown of the former one", async () => {
   fixture.putInSubnet("node1", "node2");
   fixture.setPods(1);
   await fixture.pass(40_000);
-  expect([fixture.tests.at(-1), fixture.mostSynsWithin(30_000)]).toEqual(["node2", 2]);
+  expect([fixture.tests.at(-1), fixture.mostSynsWithin(30_000)]).toEqual(["node2", 1]);
 });
 
 test("a test that a user asks for doesn't wait for the cooldown", async () => {
@@ -406,19 +396,20 @@ test("a test that a user asks for doesn't wait for the cooldown", async () => {
 test.each([3_000, 6_000])("a failure ends soon if the only pod is back after %i ms", async (ms) => {
   const fixture = withOnePod("open");
   await fixture.pass(5_000);
-  fixture.nextAnswers = times(2, "closed");
+  fixture.nextAnswers = ["closed"];
   fixture.setPods(0);
   await fixture.pass(ms);
   fixture.setPods(1);
   await fixture.pass(4_000);
-  expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 4]);
+  expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 3]);
 });
 
 test.each([
   ["during a test", 1_200],
-  ["after a failure", 5_000],
+  ["after a failure", 10_000],
 ])("turned off %s, the test sends nothing and has no result until it's on", async (_when, ms) => {
   const fixture = withOnePod("closed");
+  fixture.nextAnswers = ["filtered"];
   await fixture.pass(ms);
   const before = fixture.tests.length;
   fixture.annotate(false);

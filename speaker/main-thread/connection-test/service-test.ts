@@ -83,31 +83,26 @@ async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | 
 }
 
 /**
- * Tests a port with one SYN for each address, and with a second one if the result is in doubt. More
- * would reach no other pod. And the pod can be a virtual machine that limits the connections from
- * each source IP, which the test shares with all clients that kube-proxy masquerades.
+ * Tests a port with one SYN for each address, and with a second one only if the pod doesn't answer.
+ * More would reach no other pod. And the pod can be a virtual machine that limits the connections
+ * from each source IP, which the test shares with all clients that kube-proxy masquerades.
  */
 async function testPortOfOnePod(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
   const first = await testAddresses(test, port, 1);
   if (first === undefined) return undefined;
   const outcome = combineAddresses(first);
-  const isExpected = outcome.result === expectedResult(test.leader, port);
-  // A lost SYN can also change the details of an expected result, such as which addresses work.
-  const isComplete = first.every(isAnswered);
-  if (outcome.result === "Connected" || (isExpected && isComplete)) return outcome;
+  if (first.every(isFromPod)) return outcome;
 
   await sleep(test.clock, CONFIRM_DELAY_MS);
-  const working = first.filter(({ result }) => result === "Connected");
-  const second = await testAddresses(test, port, 1, working);
-  if (second === undefined) return undefined;
-  const hasLostSyn = second.filter(isAnswered).length < first.filter(isAnswered).length;
-  return hasLostSyn ? outcome : combineAddresses(second);
+  const second = await testAddresses(test, port, 1, first.filter(isFromPod));
+  const repeated = second && combineAddresses(second);
+  const hasLostSyn = outcome.result === "NotForwarded" && repeated?.result === "Silence";
+  return hasLostSyn ? outcome : repeated;
 }
 
-/** Whether a connection was accepted, refused, or ended with an ICMP error of the leader. */
-function isAnswered({ result, connections }: TestOutcome): boolean {
-  if (result === "NotForwarded") return true;
-  return connections !== undefined && connections.connected + connections.refused > 0;
+/** Whether a pod has accepted or refused the connections. */
+function isFromPod({ result }: TestOutcome): boolean {
+  return result === "Connected" || result === "Refused";
 }
 
 /** The port's result in the leader's status. A port that the status doesn't name should work. */
@@ -149,7 +144,7 @@ async function testAddresses(
       (await runTest(tested, test.cluster.interfaces, test));
     if (outcome === undefined) continue;
     outcomes.push(addresses.length > 1 ? { ...outcome, address } : outcome);
-    if (outcome.result !== "Connected" && outcome.result !== "Refused") break;
+    if (!isFromPod(outcome)) break;
   }
   return outcomes;
 }

@@ -42,7 +42,7 @@ const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as
 const RETRY_MS = { newFailure: 5_000, noResult: 15_000, sameFailure: 30_000 } as const;
 /**
  * The shortest time between two tests of a Service with one pod, which can be a virtual machine
- * with `ufw limit`. That allows five connections in 30 seconds: two of a test, and three of
+ * with `ufw limit`. That allows five connections in 30 seconds: one of a test, and four of
  * clients.
  *
  * `Silence` can mean that the limit is exceeded. It then counts each rejected SYN twice, so with a
