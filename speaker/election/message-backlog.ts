@@ -7,7 +7,7 @@
  * Both waits have a deadline, because a speaker with too little CPU time is always behind.
  */
 
-import type { Instant } from "../state-machine/machine.ts";
+import { type Instant, LONG_AGO } from "../state-machine/machine.ts";
 import { MAX_DEFERRAL_MS, PAUSE_MS } from "./timing.ts";
 
 /** Decides in each iteration of the packet thread's loop what must wait for unread messages. */
@@ -48,16 +48,25 @@ export class MessageBacklog {
   }
 }
 
-/** A wait that lasts while it has a reason, but at most `MAX_DEFERRAL_MS`. */
+/**
+ * A wait that lasts while it has a reason, but at most `MAX_DEFERRAL_MS`. If a pause of the process
+ * takes all of that time, the wait starts again, because nothing was read meanwhile. It does so
+ * only once, so that it also ends for a speaker that is paused in each iteration.
+ */
 class Deferral {
   #since: Instant | undefined;
+  #checkedAt: Instant = LONG_AGO;
+  #hasRestarted = false;
 
   get isActive(): boolean {
     return this.#since !== undefined;
   }
 
   continues(hasReason: boolean, now: Instant): boolean {
-    const since = this.#since ?? now;
+    const restarts = !this.#hasRestarted && now - this.#checkedAt >= MAX_DEFERRAL_MS;
+    const since = restarts ? now : (this.#since ?? now);
+    this.#hasRestarted = this.isActive && (this.#hasRestarted || restarts);
+    this.#checkedAt = now;
     this.#since = hasReason && now - since < MAX_DEFERRAL_MS ? since : undefined;
     return this.isActive;
   }

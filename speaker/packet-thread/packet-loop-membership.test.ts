@@ -381,9 +381,18 @@ describe("while datagrams wait", () => {
     expect(story.at(-1)).toBe("timeout");
   });
 
+  /** Runs an iteration that starts `lateMs` late and defers the timeout, and then pauses. */
+  function pauseWhileBehind(lateMs: number): void {
+    now += lateMs;
+    loop.runIteration();
+    now += 5_000;
+  }
+
   test.each([
     ["during the wait", () => (sleepMs = 5_000)],
     ["in Node's event loop", () => (now += 5_000)],
+    ["right after a deferred timeout", () => pauseWhileBehind(0)],
+    ["that follows a shorter one", () => pauseWhileBehind(PAUSE_MS)],
   ])("after a pause %s, a leader doesn't answer before it's deposed", (_where, pause) => {
     // The datagrams arrive during the pause.
     electionIo.flood = undefined;
@@ -391,11 +400,12 @@ describe("while datagrams wait", () => {
     elector.script.delete("datagram");
     electionIo.flood = datagram();
     elector.deadline = now;
+    pause();
     sentFrames();
     sendRequest();
     elector.script.set("timeout", [lost]);
-    pause();
     for (let iteration = 0; iteration < 3; iteration++) loop.runIteration();
+    expect(story).not.toContain("reported lost");
     electionIo.flood = undefined;
     loop.runIteration();
     expect(story).toContain("reported lost");
@@ -425,13 +435,13 @@ describe("while datagrams wait", () => {
     expect(story.at(-1)).toBe("timeout");
   });
 
-  test("a speaker for which each iteration is as long as a pause still answers", () => {
+  test.each([PAUSE_MS, 5_000])("a speaker whose iterations all take %i ms still answers", (ms) => {
     conclude(led);
     sentFrames();
     sendRequest();
     const drain = electionIo.drain.bind(electionIo);
     electionIo.drain = () => {
-      now += PAUSE_MS;
+      now += ms;
       return drain();
     };
     for (let iteration = 0; iteration <= MAX_DEFERRAL_MS / PAUSE_MS; iteration++) {
