@@ -50,6 +50,9 @@ interface Term {
  * - The terms that one process uses for a VIP grow, unless its clock was set back.
  * - The term of a new claim is higher than all earlier ones, unless a network fault hid them.
  *
+ * When groups merge, a leader claims the other addresses with the term that it already has. Another
+ * leader that was elected in the same millisecond has that term too, and the lower name wins.
+ *
  * It skips provisional claims, which have no term yet, and forgets the terms of a removed VIP.
  */
 export class TermGrowthChecker implements Checker {
@@ -117,6 +120,8 @@ export class TermGrowthChecker implements Checker {
       const isRemembered =
         other.leader.ledVips.has(address) && other.leader.bootUnixMs === other.boot;
       if (!isRemembered && wallOffsetMs < other.wallOffsetMs - SAME_CLOCK_MS) continue;
+      const winsTie = term === other.term && node.name < other.leader.name;
+      if (winsTie && this.#isInherited(node, term, cluster.now)) continue;
       if (term <= other.term) {
         const ageMs = (cluster.now - other.madeAt).toFixed(0);
         cluster.fail(
@@ -126,5 +131,13 @@ export class TermGrowthChecker implements Checker {
         );
       }
     }
+  }
+
+  /** Whether the node has had this term before, for an address that it still leads. */
+  #isInherited(node: SimNode, term: number, now: number): boolean {
+    return this.#byLeader.entries().some(([address, leaders]) => {
+      const own = leaders.get(node.name);
+      return own?.term === term && own.madeAt < now && node.ledVips.has(address);
+    });
   }
 }
