@@ -137,6 +137,7 @@ export function contextOf(given: ContextOptions = {}): VipContext {
     readiness,
     withdrawals: new Withdrawals(own),
     isRecovering: () => false,
+    observes: () => true,
     detachedFrom: () => undefined,
     lostLinks: () => [],
     metalLbNodes: new Set(given.metalLbNodes),

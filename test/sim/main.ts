@@ -33,7 +33,7 @@ import { rules } from "./rules.ts";
 import type { RunResult } from "./run.ts";
 import { scenarios, SEEDS } from "./scenarios/all.ts";
 import { hasLargeCluster } from "./schedule.ts";
-import { hashOf, pairCases, singleCases } from "./search/cases.ts";
+import { hashOf, LARGE_LAYOUTS, pairCases, singleCases } from "./search/cases.ts";
 import { Summary } from "./summary.ts";
 import {
   type CaseDone,
@@ -169,10 +169,14 @@ async function runSearch(): Promise<boolean> {
   return failed === 0;
 }
 
-/** All cases, or a sample that is the same each time. Half of a sample are single events. */
+/**
+ * All cases, or a sample that is the same each time. A sample has only small clusters, and half of
+ * it are single events.
+ */
 function searchedCases(): string[] {
   const most = values.sample === undefined ? Infinity : number(values.sample) / 2;
-  return [singleCases(), pairCases()].flatMap((cases) => {
+  const large = values.sample === undefined ? singleCases(LARGE_LAYOUTS) : [];
+  return [large, singleCases(), pairCases()].flatMap((cases) => {
     const wanted = cases.filter((text) => text.includes(values.only));
     const sorted = wanted
       .map((text) => ({ text, order: hashOf(text) }))

@@ -26,6 +26,8 @@ export interface VipContext {
   isIsolated(): boolean;
   /** Whether this node has only just got its network back. It's also isolated then. */
   isRecovering(): boolean;
+  /** Whether this node probes the member itself. In a large cluster, it probes only some. */
+  observes(node: string): boolean;
   /** The interface that has lost this node's own IP address or its link, as it was before. */
   detachedFrom(): NetworkInterface | undefined;
   /** The interfaces of this node that have lost their links recently, as they were before. */
