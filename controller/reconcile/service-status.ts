@@ -9,7 +9,12 @@ import {
   wasNeverAnnounced,
 } from "../../lib/config/service-conditions.ts";
 import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
-import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
+import {
+  formatIpAddress,
+  includesAddress,
+  type IpAddress,
+  tryParseIpAddress,
+} from "../../lib/net/ip-address.ts";
 import { conditionOf, type NewCondition, withAnnouncedTime, withCondition } from "./conditions.ts";
 
 /**
@@ -31,7 +36,6 @@ const NOT_ANNOUNCED_YET: NewCondition = {
 export interface ServiceStatusPatch {
   readonly metadata: {
     readonly resourceVersion?: string;
-    readonly uid?: string;
     readonly annotations?: Readonly<Record<string, string | null>>;
   };
   readonly status: {
@@ -87,13 +91,22 @@ export function statusPatch(
   };
 }
 
-/** Removes the resourceVersion from a patch, so that it also applies if the Service has changed. */
-export function forAnyVersion(
-  { metadata: { resourceVersion: _version, ...metadata }, status }: ServiceStatusPatch,
-  { metadata: { uid } }: Service,
-): ServiceStatusPatch {
-  // The UID keeps the patch from applying to a new Service with the same name.
-  return { metadata: { ...metadata, ...(uid === undefined ? {} : { uid }) }, status };
+/**
+ * A JSON patch (RFC 6902) for services/status that only removes these addresses. The owner of the
+ * Service can't make it fail: it applies after an edit too, and needs no room in the object. It's
+ * rejected if the addresses in the status have changed, so it never adds one, however late it is.
+ */
+export function removalPatch({ metadata, status }: Service, lost: readonly IpAddress[]): object[] {
+  const current = status?.loadBalancer?.ingress ?? [];
+  const ingress = current.filter(({ ip = "" }) => {
+    const address = tryParseIpAddress(ip);
+    return address !== undefined && !includesAddress(lost, address);
+  });
+  return [
+    { op: "test", path: "/metadata/uid", value: metadata.uid },
+    { op: "test", path: "/status/loadBalancer/ingress", value: current },
+    { op: "replace", path: "/status/loadBalancer", value: ingress.length > 0 ? { ingress } : {} },
+  ];
 }
 
 /** Replaces an empty list with null, which removes the field in a merge patch. */

@@ -30,6 +30,8 @@ export class DelayingClient implements KubeClient {
   lostAnswer = new KubeError({ code: 0, reason: "Unreachable", message: "the answer got lost" });
   /** Number of answers to patches of Services that will get lost. The patches take effect. */
   answersToLose = 0;
+  /** Whether the API server refuses this patch of a Service. */
+  refuses: (name: ObjectName, patch: object) => boolean = () => false;
   readonly #delayed = new Set<string>();
   #release: (() => void)[] = [];
 
@@ -71,6 +73,9 @@ export class DelayingClient implements KubeClient {
     options?: PatchOptions,
   ): Promise<T> {
     await this.#wait(`change ${type.plural}`);
+    if (type.plural === "services" && this.refuses(name, patch)) {
+      throw new KubeError({ code: 422, reason: "Invalid", message: "refused" });
+    }
     const before = this.#inner.peek(type, name);
     const answer = await this.#inner.patch(type, name, patch, options);
     this.onPatched(name, type.plural, before);

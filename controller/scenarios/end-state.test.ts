@@ -18,6 +18,7 @@ import type { Call } from "../../lib/kube/fake/client-fake.ts";
 import {
   bgpSessionStates,
   configurationStates,
+  ipAddressPools,
   l2Advertisements,
   pods,
   type Service,
@@ -35,6 +36,7 @@ import { SequenceCluster } from "../../test/controller/sequence-cluster.ts";
 import {
   announcementHistory,
   PLAIN,
+  refusalHistory,
   type Step,
   step,
 } from "../../test/controller/sequence-steps.ts";
@@ -46,6 +48,10 @@ test("addresses and pool statuses are correct after any changes and failures", a
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 50 }), assertConverges),
     histories(100),
   );
+});
+
+test("a Service whose status is refused holds only the IPs of its last two requests", async () => {
+  await fc.assert(fc.asyncProperty(refusalHistory, assertConverges), histories(30));
 });
 
 test("conditions, tables, routes, and status objects are as after a restart", async () => {
@@ -75,6 +81,7 @@ async function assertConverges(steps: readonly Step[]): Promise<void> {
     if (spec.loadBalancerClass === undefined) continue;
     world.change(metadata.name, ({ status }) => delete status?.loadBalancer);
   }
+  if (fixture.refused.size > 0) await assertFewAreHeld(fixture);
   await fixture.finish();
   expect(findViolations(world)).toStrictEqual([]);
   expect(duplicates).toStrictEqual([]);
@@ -88,6 +95,22 @@ async function assertConverges(steps: readonly Step[]): Promise<void> {
     before,
   );
   expect(writes(fixture), "a restart writes nothing").toStrictEqual(calls);
+}
+
+/** Checks that each refused Service holds at most two IPv4 addresses that are in no status. */
+async function assertFewAreHeld(fixture: SequenceCluster): Promise<void> {
+  const { world, refused } = fixture;
+  fixture.endDelays();
+  fixture.dropOverlappingPools();
+  await world.settle(20_000);
+  const shown = world.client
+    .peekAll<Service>(services)
+    .flatMap(({ status }) => status?.loadBalancer?.ingress ?? [])
+    .flatMap(({ ip = "" }) => (ip.startsWith("10.") ? ip : []));
+  const assigned = world.client
+    .peekAll(ipAddressPools)
+    .reduce((sum, { metadata }) => sum + (world.poolStatus(metadata.name).assignedIPv4 ?? 0), 0);
+  expect(assigned - new Set(shown).size, "IPs in no status").toBeLessThanOrEqual(2 * refused.size);
 }
 
 test("a resync makes up for changes that the reconcilers have missed", async () => {

@@ -31,6 +31,8 @@ test.each([
   [400, /Change the admission webhook "w"/, `${WEBHOOK} ${OWN_POLICY}`],
   [500, /: x x .*the Service changes\.$/, WEBHOOK + "\n\u001Bx".repeat(5_000)],
   [422, /metadata\.labels/, 'Service "a" is invalid: metadata.labels: Invalid value'],
+  [422, /Make it smaller/, 'Service "a" is invalid: metadata.annotations: Too long: may not be'],
+  [500, /Make it smaller/, "etcdserver: request is too large"],
 ])("a refusal with code %i gets one event that says %s", async (code, says, message) => {
   const world = oneAddress("a");
   refuse(world, message, code);
@@ -45,6 +47,7 @@ test.each([
   [403, `${FORBIDDEN} User "u" cannot patch resource "services/status"`],
   [403, `${FORBIDDEN} not yet ready to handle request`],
   [409, "the object has been modified"],
+  [422, "the server rejected our request due to an error in our request"],
   [429, "too many requests"],
   [500, 'Internal error occurred: failed calling webhook "w"'],
 ])("%i %s is no refusal", async (code, message) => {
@@ -102,6 +105,17 @@ test.each<[string, (world: World, allow: () => void) => void]>([
   const before = world.client.peekAll(events);
   await world.settle(600_000);
   expect(world.client.peekAll(events)).toEqual(before);
+});
+
+test("a refusal of the addresses lasts if the condition Announced can be written", async () => {
+  const world = oneAddress("a");
+  refuse(world);
+  const { refusals } = await world.lead();
+  // By now, retries are rare, so none reports the refusal anew.
+  await world.settle(600_000);
+  await refusals.track(world.get("a"), "announced", Promise.resolve());
+  await world.settle();
+  expect(listed(world)).toEqual(["default/a"]);
 });
 
 test("ignores a refusal that arrives after the deletion of the Service", async () => {

@@ -1,5 +1,5 @@
 /** A tenant tries to get another namespace's traffic, or to mislead an administrator. */
-import { expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import {
   ipAddressPools,
   namespaces,
@@ -7,6 +7,7 @@ import {
   services,
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
+import { DelayingClient } from "./delaying-client-fake.ts";
 import { DUAL_STACK, IPV6_ONLY, World } from "./world-fake.ts";
 
 const SHARED = "10.0.0.1";
@@ -16,8 +17,10 @@ const THIEF = { namespace: "default-2", name: "thief" };
 const AT_ONCE_MS = 100;
 
 /** Two Services of different namespaces on one IP: the older thief on port 81, and web on 80. */
-async function sharedAddress(): Promise<World> {
-  const world = new World();
+async function sharedAddress(
+  world = new World(),
+  client = new DelayingClient(world.client),
+): Promise<World> {
   world.client.put(namespaces, { metadata: { name: THIEF.namespace } });
   world.pool("p", [`${SHARED}/32`]);
   world.service("web", { annotations: { [KEY]: "k" }, spec: { ports: [{ port: 80 }] } });
@@ -26,14 +29,19 @@ async function sharedAddress(): Promise<World> {
     metadata: { ...THIEF, annotations: { [KEY]: "k" }, creationTimestamp: "2025-01-01T00:00:00Z" },
     spec: { ...spec, ports: [{ port: 81 }] },
   });
-  await world.lead();
+  await world.lead({ client });
   await world.settle(20_000);
   expect([addressOfThief(world), world.ip("web")]).toEqual([SHARED, SHARED]);
   return world;
 }
 
 function addressOfThief(world: World): string | undefined {
-  return world.client.peek(services, THIEF)?.status?.loadBalancer?.ingress?.[0]?.ip;
+  return addressesOfThief(world)[0];
+}
+
+function addressesOfThief(world: World): (string | undefined)[] {
+  const ingress = world.client.peek(services, THIEF)?.status?.loadBalancer?.ingress ?? [];
+  return ingress.map(({ ip }) => ip);
 }
 
 function changeThief(world: World, spec: Service["spec"], annotations?: object): void {
@@ -90,6 +98,75 @@ test("a tenant can't keep the port by changing its Service before each write", a
   changeThief(world, PORT_80);
   await world.settle(AT_ONCE_MS);
   expect([addressOfThief(world), changes]).toEqual([undefined, 1]);
+});
+
+test.each([
+  ["stays on the IP", PORT_80],
+  ["requests another IP", { ...PORT_80, loadBalancerIP: "10.0.0.2" }],
+])("a tenant that leaves no room for Herald's update and %s loses the port", async (_, spec) => {
+  const world = new World();
+  const client = new DelayingClient(world.client);
+  await sharedAddress(world, client);
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  client.refuses = (_name, patch) => /annotations|conditions/.test(JSON.stringify(patch));
+  changeThief(world, spec, { [KEY]: "k" });
+  await world.settle(AT_ONCE_MS);
+  expect([addressOfThief(world), world.ip("web")]).toEqual([undefined, SHARED]);
+});
+
+describe("a patch that takes the port away, and arrives late,", () => {
+  /** Lets a dual-stack thief take the port. The function that it returns delivers the patch. */
+  async function withLatePatch(): Promise<[World, () => Promise<unknown>]> {
+    const world = await sharedAddress();
+    world.pool("p", ["10.0.0.1-10.0.0.4", "fd00::1/128"]);
+    changeThief(world, DUAL_STACK);
+    await world.settle(5_000);
+    const patch = world.client.patch.bind(world.client);
+    const arrival = Promise.withResolvers<void>();
+    let late: Promise<unknown> = Promise.resolve();
+    vi.spyOn(world.client, "patch").mockImplementationOnce((...request) => {
+      const result = arrival.promise.then(() => patch(...request));
+      late = result.catch(() => {});
+      return result;
+    });
+    changeThief(world, PORT_80);
+    await world.settle();
+    expect(addressesOfThief(world)).toEqual([SHARED, "fd00::1"]);
+    const deliver = (): Promise<unknown> => {
+      arrival.resolve();
+      return late;
+    };
+    return [world, deliver];
+  }
+
+  test("doesn't add the replacement, which another Service has by then", async () => {
+    const [world, deliver] = await withLatePatch();
+    changeThief(world, { loadBalancerIP: "10.0.0.3" });
+    // Before a new Service gets an IP, the thief is allocated the one that it requests.
+    world.service("new");
+    await world.settle();
+    changeThief(world, { selector: { app: "edited" } });
+    world.service("other", { spec: { loadBalancerIP: "10.0.0.2" } });
+    await world.settle();
+    await deliver();
+    expect([addressesOfThief(world), world.ip("other")]).toEqual([["fd00::1"], "10.0.0.2"]);
+  });
+
+  test.each([
+    ["doesn't bring back an IP that has left the status", {}, ["10.0.0.3"]],
+    ["leaves a new Service of the same name alone", { uid: "new" }, [SHARED, "fd00::1"]],
+  ])("%s", async (_, metadata, ips) => {
+    const [world, deliver] = await withLatePatch();
+    const thief = world.client.peek(services, THIEF) as Service;
+    if ("uid" in metadata) world.client.remove(services, THIEF);
+    world.client.put(services, {
+      ...thief,
+      metadata: { ...thief.metadata, ...metadata },
+      status: { loadBalancer: { ingress: ips.map((ip) => ({ ip, ipMode: "VIP" as const })) } },
+    });
+    await deliver();
+    expect(addressesOfThief(world)).toEqual(ips);
+  });
 });
 
 test("Services of two namespaces keep their shared IP while its pool is replaced", async () => {

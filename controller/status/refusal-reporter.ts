@@ -13,6 +13,7 @@ import { warningOf } from "../../lib/status/network-faults.ts";
 import {
   deniedBy,
   describeRefusedStatus,
+  isTooLarge,
   type RefusedService,
 } from "../../lib/status/refused-services.ts";
 
@@ -126,12 +127,14 @@ function messageOf({ messages: [first] }: Refusal): string {
 }
 
 /**
- * Whether admission has denied the request, or has made it invalid. A webhook can deny with any
- * HTTP status. The two messages that don't count are those of an API server that is starting.
+ * Whether admission has denied the request, or its result is invalid or too large. A webhook can
+ * deny with any HTTP status. The messages that don't count are those of an API server that is
+ * starting, and the one for a JSON patch whose test fails because the status has changed.
  */
 function isRefusal(error: unknown): error is KubeError {
   if (!(error instanceof KubeError)) return false;
-  if (deniedBy(error.message) !== undefined) return true;
+  if (deniedBy(error.message) !== undefined || isTooLarge(error.message)) return true;
   const mayBeStarting = /cannot patch resource|not yet ready to handle/.test(error.message);
-  return [400, 403, 422].includes(error.code) && !mayBeStarting;
+  const isOutdated = error.message.startsWith("the server rejected our request");
+  return [400, 403, 422].includes(error.code) && !mayBeStarting && !isOutdated;
 }

@@ -118,5 +118,5 @@ function adviceOn(error: KubeError | undefined): string {
   }
   if (isNotFound(error)) return "Check that Herald's CRDs are installed";
   if (isForbidden(error)) return "Check the RBAC rule, policy, or quota that the reason names";
-  return "Check the API server, or the webhook or policy that the reason names";
+  return "Check the API server, or the webhook, policy, or limit that the reason names";
 }

@@ -67,6 +67,8 @@ class KillableClient extends DelayingClient {
  */
 export class SequenceCluster {
   readonly world = new World();
+  /** The names of the Services whose status the API server refuses, until `finish`. */
+  readonly refused = new Set<string>();
   readonly #shapes = new Map<string, Shape>();
   #client: KillableClient | undefined;
   #parts: (Controller | AnnouncedReporter)[] = [];
@@ -99,6 +101,7 @@ export class SequenceCluster {
     this.#client = new KillableClient(this.world.client);
     this.#client.onPatched = ({ name }, plural, before) =>
       plural === "services" ? this.onPatched(name, before as Service) : undefined;
+    this.#client.refuses = ({ name }) => this.refused.has(name);
     const controller = this.world.start({ client: this.#client });
     const reporter = this.#hasReporter ? this.#reporterOf(controller) : undefined;
     this.#parts = reporter === undefined ? [controller] : [controller, reporter];
@@ -126,6 +129,7 @@ export class SequenceCluster {
 
   /** Ends all faults, and lets all timers run out. */
   async finish(): Promise<void> {
+    this.refused.clear();
     this.endDelays();
     this.dropOverlappingPools();
     // A controller that has seen no pool yet waits for ten minutes.
@@ -299,6 +303,8 @@ export class SequenceCluster {
           ? undefined
           : this.#reshape(name, { ...before, [each.field]: each.shape[each.field] });
       }
+      case "refuse":
+        return void this.refused.add(name);
       case "delete":
         return world.drop(name);
       case "type":

@@ -34,6 +34,7 @@ export const LAYOUTS: Readonly<Record<string, readonly (readonly string[])[]>> =
   ],
   q: [["10.0.1.1/32", "fd01::1/128"], ["10.0.1.0-10.0.1.1"], ["fd01::1/128"]],
   r: [["10.0.0.1-10.0.0.2", "fd00::1-fd00::3"], ["10.0.0.2/32"]],
+  large: [["10.0.2.0-10.0.2.15"]],
   s: [
     ["10.0.0.2/32", "fd00::1/128"],
     ["10.0.0.1/32", "fd00::2/128"],
@@ -63,7 +64,7 @@ const anyShape = fc.record({
   app: fc.constantFrom("x", "x", "y"),
   front: fc.boolean(),
   pool: fc.constantFrom("", "", "", "", "p", "q", "r", "nowhere"),
-  ips: fc.constantFrom(
+  ips: fc.constantFrom<string>(
     "",
     "",
     "",
@@ -193,7 +194,7 @@ const mark = fc.record({
 });
 const pool = fc.record({
   kind: fc.constant("pool" as const),
-  pool: fc.constantFrom("p", "p", "q", "q", "s"),
+  pool: fc.constantFrom<string>("p", "p", "q", "q", "s"),
   spec: poolShape,
 });
 const counters = fc.record({
@@ -350,6 +351,7 @@ function announced(name: (typeof NAMES)[number], port: number): typeof replace {
 }
 
 const faults = [
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("refuse" as const), name: names }) },
   { weight: 1, arbitrary: resync },
   { weight: 1, arbitrary: use },
   { weight: 1, arbitrary: fc.oneof(node, drop(nodes)) },
@@ -395,6 +397,28 @@ const faults = [
 export const stepWithoutFaults = fc.oneof(...events);
 /** Generates any step: a change of the cluster, a fault, or a wait. */
 export const step = fc.oneof(...events, ...faults);
+
+/** Generates an edit after which the Service "a" requests an IP of the large pool, and a wait. */
+const nextRequest = fc.tuple(
+  fc.nat(15).map((host): Step => {
+    return { kind: "change", name: "a", shape: { ...PLAIN, ips: `10.0.2.${host}` }, field: "ips" };
+  }),
+  waits(0, 300, 1_500),
+);
+
+/** Generates a history in which a Service whose status is refused keeps requesting other IPs. */
+export const refusalHistory: fc.Arbitrary<Step[]> = fc
+  .array(fc.oneof(fc.tuple(step), nextRequest), { minLength: 10, maxLength: 30 })
+  .map((steps) => [
+    {
+      kind: "pool",
+      pool: "large",
+      spec: { layout: 0, autoAssign: true, avoidBuggyIPs: false, serviceAllocation: undefined },
+    },
+    { kind: "create", name: "a", shape: PLAIN },
+    { kind: "refuse", name: "a" },
+    ...steps.flat(),
+  ]);
 
 /** An event that matters for the announcement of the Services a, b, and c. */
 const announcementStep = fc.oneof(

@@ -25,7 +25,7 @@ import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { expectErrors } from "../logged-errors.ts";
 import { app, service } from "../walkthrough/manifests.ts";
-import { TENANT, addressOfThief, asTenant, createThief, forgeEvent } from "./tenant.ts";
+import { TENANT, addressOfThief, asTenant, createThief, forgeEvent, patchThief } from "./tenant.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;
 /**
@@ -119,15 +119,14 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
         what: "a shared IP",
       });
 
-      const takePort = [{ op: "replace", path: "/spec/ports/0/port", value: 80 }];
-      await asTenant(lab(), [
-        "patch",
-        "service",
-        "thief",
-        "--type=json",
-        "-p",
-        JSON.stringify(takePort),
-      ]);
+      // The tenant also removes Herald's annotation, and leaves no room for it.
+      const shared = { "metallb.io/allow-shared-ip": "key" };
+      const filler = "x".repeat(256 * 1024 - JSON.stringify(shared).length);
+      const takePort = [
+        { op: "replace", path: "/spec/ports/0/port", value: 80 },
+        { op: "replace", path: "/metadata/annotations", value: { ...shared, filler } },
+      ];
+      await patchThief(lab(), takePort);
       let edit = 0;
       await eventually(
         async () => {
@@ -137,6 +136,10 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
           assert.equal(await addressOfThief(lab()), undefined);
         },
         { ...WITHIN, what: "the tenant loses the IP" },
+      );
+      await eventually(
+        async () => expect((await lab().herald(["doctor"])).stdout).toMatch(/Make\s+it\s+smaller/),
+        { ...WITHIN, what: "the cause of the refusal" },
       );
       await expectAddress(lab(), "web", VIP);
     });

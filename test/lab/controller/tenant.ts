@@ -3,6 +3,9 @@
  * default/web.
  */
 
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Lab } from "../../../lab/lab.ts";
 import type { Service } from "../../../lib/kube/objects.ts";
 import { service } from "../walkthrough/manifests.ts";
@@ -24,6 +27,18 @@ export function createThief(lab: Lab, annotations: Record<string, string>): Prom
     .replace("namespace: default", `namespace: ${TENANT}`)
     .replace("port: 80,", "port: 81,");
   return asTenant(lab, ["apply", "-f", "-"], manifest);
+}
+
+/** Applies a JSON patch to the tenant's Service `thief`. It can be too long for a command line. */
+export async function patchThief(lab: Lab, patch: readonly object[]): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "herald-tenant-"));
+  const file = join(folder, "patch.json");
+  try {
+    writeFileSync(file, JSON.stringify(patch));
+    await asTenant(lab, ["patch", "service", "thief", "--type=json", `--patch-file=${file}`]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }
 
 /** The IP address of the tenant's Service `thief`, or undefined if it has none. */
