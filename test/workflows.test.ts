@@ -34,6 +34,7 @@ test("the image, the charts, and a release wait only for `make test`", () => {
 
   const commands = Object.values(jobsOf(gate?.uses ?? ""))
     .flatMap(({ steps = [] }) => steps)
+    .filter((step) => step.if !== "failure() || cancelled()")
     .flatMap(({ run }) => run ?? []);
   expect(commands).toEqual([expect.stringMatching(/ make test$/)]);
 });
@@ -52,6 +53,7 @@ test.each(["test", "test-e2e", "soak"])("the job %s can't write, and uploads onl
     contents: "read",
   });
   expect(permissions).toBeUndefined();
+  expect(steps.at(-2)?.run).toMatch(/--owner="\$USER" .*\/run\/herald-lab$/);
   expect(steps.at(-1)?.if).toContain("failure()");
   expect(steps.at(-1)?.with?.path).toBe("test-results/\n/run/herald-lab/*/logs/*.log\n");
 });

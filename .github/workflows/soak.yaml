@@ -21,6 +21,9 @@ jobs:
       - name: Show the summary
         if: always()
         run: sed 's/^/    /' test-results/soak/summary >>"$GITHUB_STEP_SUMMARY"
+      - name: Let the upload read the logs of the labs
+        if: failure() || cancelled()
+        run: sudo install --directory --owner="$USER" --mode=700 /run/herald-lab
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -25,6 +25,9 @@ jobs:
       # After a timeout, kind's logs can still belong to root, and be unreadable for the upload.
       - if: failure() || cancelled()
         run: sudo scripts/restore-owner
+      - name: Let the upload read the logs of the labs
+        if: failure() || cancelled()
+        run: sudo install --directory --owner="$USER" --mode=700 /run/herald-lab
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -16,6 +16,9 @@ jobs:
         with:
           persist-credentials: false
       - run: sudo env "PATH=$PATH" CI=true make test
+      - name: Let the upload read the logs of the labs
+        if: failure() || cancelled()
+        run: sudo install --directory --owner="$USER" --mode=700 /run/herald-lab
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -158,7 +158,7 @@ export function apiGetArgv(folder: LabFolder, path: string): string[] {
     "--cacert",
     folder.certificate,
     "--header",
-    `Authorization: Bearer ${readToken(folder)}`,
+    `@${folder.authorizationHeader}`,
     `${apiServerUrl(folder)}${path}`,
   ];
 }
@@ -241,7 +241,7 @@ function controllerManagerArgv(folder: LabFolder, state: LabState): string[] {
 function writeCredentials(folder: LabFolder): void {
   mkdirSync(join(folder.path, "certificates"), { recursive: true });
   const token = randomBytes(24).toString("hex");
-  writeFileSync(folder.token, token, { mode: 0o600 });
+  writeToken(folder, token);
   writeFileSync(join(folder.path, "tokens.csv"), `${token},lab-admin,lab-admin,system:masters\n`, {
     mode: 0o600,
   });
@@ -251,6 +251,12 @@ function writeCredentials(folder: LabFolder): void {
     privateKey.export({ type: "pkcs1", format: "pem" }),
     { mode: 0o600 },
   );
+}
+
+/** Saves the token of the lab's administrator, by itself and as an HTTP header. */
+export function writeToken(folder: LabFolder, token: string): void {
+  writeFileSync(folder.token, token, { mode: 0o600 });
+  writeFileSync(folder.authorizationHeader, `Authorization: Bearer ${token}`, { mode: 0o600 });
 }
 
 /** Token of the lab's administrator. */

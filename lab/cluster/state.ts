@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { LabUnavailable } from "../programs.ts";
 import { isLabName, MAX_LAB_NAME_LENGTH } from "./hosts.ts";
@@ -40,6 +49,11 @@ export interface LabFolder {
   readonly state: string;
   readonly kubeconfig: string;
   readonly token: string;
+  /**
+   * The administrator's HTTP header, for `curl --header @FILE`. The token must not be an argument,
+   * because all users of the machine can read command lines.
+   */
+  readonly authorizationHeader: string;
   readonly certificate: string;
   readonly etcd: string;
   readonly logs: string;
@@ -66,6 +80,7 @@ export function labFolder(name: string): LabFolder {
     state: join(path, "lab.json"),
     kubeconfig: join(path, "kubeconfig"),
     token: join(path, "admin-token"),
+    authorizationHeader: join(path, "admin-header"),
     certificate: join(path, "certificates/apiserver.crt"),
     etcd: join(path, "etcd"),
     logs: join(path, "logs"),
@@ -88,9 +103,28 @@ export function readState(folder: LabFolder): LabState | undefined {
   }
 }
 
+/**
+ * Creates the directory of a lab, and closes the directory of all labs to other users. With a lab's
+ * credentials, they could create a pod, whose command runs as root on this machine.
+ *
+ * @throws LabUnavailable when the directory of all labs belongs to another user.
+ */
+export function createFolder(folder: LabFolder): void {
+  const parent = labsFolder();
+  mkdirSync(parent, { recursive: true });
+  if (lstatSync(parent).uid !== process.getuid?.()) {
+    throw new LabUnavailable(
+      `The lab can't keep its credentials in ${parent}, because another user owns it. ` +
+        "Set XDG_STATE_HOME to a directory that only root can write to.",
+    );
+  }
+  chmodSync(parent, 0o700);
+  mkdirSync(folder.path, { recursive: true });
+}
+
 /** Saves the data of a lab, and creates its directory if necessary. */
 export function writeState(folder: LabFolder, state: LabState): void {
-  mkdirSync(folder.path, { recursive: true });
+  createFolder(folder);
   writeFileSync(folder.state, `${JSON.stringify(state)}\n`);
 }
 

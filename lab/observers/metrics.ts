@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readToken } from "../cluster/control-plane.ts";
 import { labFolder } from "../cluster/state.ts";
 import type { Lab } from "../lab.ts";
 import { poll } from "../poll.ts";
@@ -29,7 +28,7 @@ export async function metricsOf(lab: Lab, from: Program): Promise<string> {
     "--max-time",
     "10",
     "-H",
-    `Authorization: Bearer ${readToken(labFolder(lab.name))}`,
+    `@${labFolder(lab.name).authorizationHeader}`,
     url,
   ];
   const { code, stdout, stderr } = await poll(

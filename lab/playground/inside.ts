@@ -5,7 +5,7 @@
  * Usage: `node inside.ts DIRECTORY keep|end`
  */
 import { execFile } from "node:child_process";
-import { cpSync, existsSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify, styleText } from "node:util";
 import { startLivePage } from "../../cli/page/live-page.ts";
@@ -158,6 +158,7 @@ function keepLogs(): void {
   if (source === undefined) return;
   const kept = join(cacheFolder(), "logs", NAME);
   rmSync(kept, { recursive: true, force: true });
+  mkdirSync(kept, { recursive: true, mode: 0o700 });
   cpSync(source, kept, { recursive: true });
   console.error(`The logs of all its programs are in ${kept}.`);
 }

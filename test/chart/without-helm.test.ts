@@ -1,6 +1,6 @@
 /** The rendered chart on a real API server, as kustomize and GitOps tools apply it. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -61,6 +61,13 @@ async function tokenOnNode1(namespace: string, serviceAccountName: string): Prom
   return kubectl(`create token ${serviceAccountName} --namespace=${namespace} ${binding}`);
 }
 
+/** A flag that makes kubectl use this token, and keeps it off the command line. */
+function withToken(token: string): string {
+  const path = `${server.kubeconfig}-other`;
+  writeFileSync(path, readFileSync(server.kubeconfig, "utf8").replace(server.token, token));
+  return `--kubeconfig=${path}`;
+}
+
 function writeReportOfNode2(namespace: string, as: string): Promise<string> {
   const metadata = { namespace, name: "node2" };
   const report = { apiVersion: "metallb.io/v1beta1", kind: "SpeakerStatus", metadata };
@@ -87,7 +94,7 @@ describe.skipIf(missing !== undefined)(withSkipReason("the chart without Helm", 
     const account = `--as=system:serviceaccount:${namespace}:${prefix}herald`;
     const controller = (): Promise<string> => changePodIp(`${account}-controller`);
     await expect.poll(controller).toContain("Herald's controller");
-    const speaker = `--token=${await tokenOnNode1(namespace, `${prefix}herald-speaker`)}`;
+    const speaker = withToken(await tokenOnNode1(namespace, `${prefix}herald-speaker`));
     await expect
       .poll(() => writeReportOfNode2(namespace, speaker))
       .toContain("The speaker on node node1");

@@ -1,7 +1,8 @@
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { writeToken } from "../../lab/cluster/control-plane.ts";
 import type { HeraldOptions } from "../../lab/cluster/herald-workloads.ts";
-import { labFolder, removeFolder } from "../../lab/cluster/state.ts";
+import { createFolder, labFolder, removeFolder } from "../../lab/cluster/state.ts";
 import { eventually } from "../../lab/eventually.ts";
 import { BACKEND_IMAGE, backendProgram } from "../../lab/images.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
@@ -48,6 +49,7 @@ export class KindLab extends Lab {
   static override async up(): Promise<KindLab> {
     const image = heraldImage();
     await KindLab.remove();
+    createFolder(labFolder("kind"));
     const lab = KindLab.find();
     await lab.#cluster.createNetwork();
     await createNodes(lab.#cluster.folder);
@@ -306,6 +308,6 @@ export class KindLab extends Lab {
       "--serviceaccount=kube-system:tests",
     ]);
     const token = await this.kubectl(["create", "token", ...account, "--duration=24h"]);
-    writeFileSync(this.#cluster.folder.token, token);
+    writeToken(this.#cluster.folder, token.trim());
   }
 }

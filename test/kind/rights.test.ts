@@ -196,25 +196,30 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
     ]);
     const outsider = (await lab.kubectl(["create", "token", "default", "-n", "default"])).trim();
     for (const host of ["127.0.0.1", address]) {
-      const ask = async (...header: string[]): Promise<string> =>
+      const ask = async (header = ""): Promise<string> =>
         (
-          await lab.exec(NODE1, [
-            "curl",
-            "-sk",
-            "-o",
-            "/dev/null",
-            "-w",
-            "%{http_code}",
-            ...header,
-            `https://${host}:9120/metrics`,
-          ])
+          await lab.exec(
+            NODE1,
+            [
+              "curl",
+              "-sk",
+              "-o",
+              "/dev/null",
+              "-w",
+              "%{http_code}",
+              "--header",
+              "@-",
+              `https://${host}:9120/metrics`,
+            ],
+            { input: header },
+          )
         ).stdout;
       await eventually(
         async () => {
           const asked = [
             await ask(),
-            await ask("-H", `Authorization: Bearer ${outsider}`),
-            await ask("-H", `Authorization: Bearer ${readToken(labFolder(lab.name))}`),
+            await ask(`Authorization: Bearer ${outsider}`),
+            await ask(`Authorization: Bearer ${readToken(labFolder(lab.name))}`),
           ];
           assert.deepEqual(asked, ["401", "403", "200"], `${host}: ${asked.join(" ")}`);
         },

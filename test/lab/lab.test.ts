@@ -1,9 +1,23 @@
-import { spawn } from "node:child_process";
-import { afterEach, describe, expect, test } from "vitest";
+import { spawn, spawnSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { Cluster } from "../../lab/cluster/cluster.ts";
+import { readToken } from "../../lab/cluster/control-plane.ts";
 import { isSameProcess } from "../../lab/cluster/processes.ts";
+import { labFolder } from "../../lab/cluster/state.ts";
 import { listNamespaces } from "../../lab/cluster/topology.ts";
 import { Lab, whyNoLab } from "../../lab/lab.ts";
+import { metricsOf } from "../../lab/observers/metrics.ts";
 import { NODE } from "../../lab/programs.ts";
 
 const reason = whyNoLab();
@@ -49,7 +63,6 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
     expect(record).toBeDefined();
     // Change the recorded start time, as if the recorded process had ended and the kernel had
     // reused its pid.
-    const { writeFileSync } = await import("node:fs");
     writeFileSync(
       `${cluster.folder.path}/processes/unrelated.json`,
       JSON.stringify({ ...record, startTime: "1" }),
@@ -58,5 +71,46 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
     expect(bystander.exitCode).toBeNull();
     expect(bystander.signalCode).toBeNull();
     bystander.kill("SIGKILL");
+  });
+});
+
+describe.skipIf(reason !== undefined)("another user of the machine", () => {
+  const options = { name: "lab-private", nodes: 1, kubeProxy: false };
+  const nobody = { uid: 65534, gid: 65534 };
+  let home: string;
+
+  beforeEach(() => {
+    home = mkdtempSync(join(tmpdir(), "herald-state-"));
+    chmodSync(home, 0o755);
+    mkdirSync(join(home, "herald-lab"));
+    vi.stubEnv("XDG_STATE_HOME", home);
+  });
+
+  afterEach(async () => {
+    await Cluster.remove(options.name);
+    vi.unstubAllEnvs();
+    rmSync(home, { recursive: true });
+  });
+
+  test("sees the administrator's token on no command line, and can read no file", async () => {
+    // nsenter starts each program of a lab. Polling the process list would miss short ones.
+    const recorder = '#!/bin/sh\necho "$*" >>"$0.log"\nPATH=${PATH#*:}\nexec nsenter "$@"\n';
+    writeFileSync(join(home, "nsenter"), recorder, { mode: 0o755 });
+    vi.stubEnv("PATH", `${home}:${process.env["PATH"]}`);
+    const lab = await Lab.up(options);
+    await lab.read("/api/v1/nodes");
+    await expect(metricsOf(lab, { node: "node1", program: "speaker" })).rejects.toThrow("connect");
+
+    const commands = readFileSync(join(home, "nsenter.log"), "utf8");
+    expect(commands).toMatch(/\/readyz.*\/api\/v1\/nodes.*\/metrics/s);
+    const hasToken = commands.includes(readToken(labFolder(lab.name)));
+    expect.soft(hasToken, "a command line has the token").toBe(false);
+    const readable = spawnSync("find", [join(home, "herald-lab"), "-readable"], nobody);
+    expect(String(readable.stdout)).toBe("");
+  });
+
+  test("can't provide the directory for the credentials", async () => {
+    chownSync(join(home, "herald-lab"), nobody.uid, nobody.gid);
+    await expect(Lab.up(options)).rejects.toThrow("another user owns it");
   });
 });

@@ -116,7 +116,10 @@ async function prepare(node: string): Promise<void> {
       },
     },
   };
-  await shell(node, `echo '${JSON.stringify(config)}' >/kind/join.json`);
+  // The token goes to standard input, because all users of the machine can read command lines.
+  execFileSync("docker", ["exec", "--interactive", node, "sh", "-c", "cat >/kind/join.json"], {
+    input: JSON.stringify(config),
+  });
   await joinPhase(node, "control-plane-prepare certs");
   await joinPhase(node, "control-plane-prepare kubeconfig");
 }

@@ -154,7 +154,7 @@ describeOnLab(
       await found(lab(), "ClosedPorts gateway");
       await lab().kubectl(["delete", "service", "gateway"]);
       const address = await expectAddress(lab(), "web", "172.20.250.1");
-      const { path, token } = labFolder(lab().name);
+      const { path, authorizationHeader } = labFolder(lab().name);
       // Herald stops reporting a conflict soon after the other machine's last ARP frame. So the
       // client keeps sending them until `doctor` has found the conflict.
       const arpRequests = lab().exec(CLIENT, [
@@ -174,7 +174,7 @@ describeOnLab(
           "add rule bridge closed forward ip protocol udp udp dport 7947 drop\n",
       );
       const overwrite =
-        `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" ` +
+        `${programPath("curl")} -sk -X PATCH -H @${authorizationHeader} ` +
         `-H 'Content-Type: application/merge-patch+json' ` +
         `-d '{"status":{"loadBalancer":{"ingress":[{"ip":"172.20.9.9"}]}}}'`;
       const overwriting = lab().exec("control", [
