@@ -13,6 +13,7 @@ import type { ContestedService } from "../../lib/status/contested-services.ts";
 import { controllerSettingsOf } from "../../lib/status/controller-settings.ts";
 import { keyOfReport, reportsWithLiveKubeletOf } from "../../lib/status/down-nodes.ts";
 import { leaderStatus, routeStatus, sessionStatus } from "../../lib/status/parse-statuses.ts";
+import { refusedServicesOf } from "../../lib/status/refused-services.ts";
 import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
 import { type SpeakerStatus, speakerStatusOf } from "../../lib/status/speaker-status.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
@@ -106,6 +107,7 @@ test("reads a SpeakerStatus of 0.1.0", () => {
       failback: "sticky",
       connectionDraining: true,
       answerPing: true,
+      connectionTest: false,
     },
     downNodes: [{ node: "node2", since, neverHeard: true }],
     unreachableNodes: ["node3"],
@@ -133,6 +135,7 @@ test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
   expect([...slowRecoveryCausesOf([state])]).toEqual([
     ["controller-x7k2p", { message: "A cause", nextStep: "A step" }],
   ]);
+  expect(refusedServicesOf([state])).toEqual([{ service, message: "An error" }]);
   expect(state.status).toMatchObject({ contestedServices: [contested] });
   expect(sample("ipaddresspool").status).toMatchObject({ conditions: [{ type: VALID }] });
 });

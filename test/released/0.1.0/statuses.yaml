@@ -43,6 +43,7 @@ speakerstatus:
     failback: sticky
     connectionDraining: true
     answerPing: true
+    connectionTest: false
   downNodes: [{ node: node2, since: "2026-01-01T00:00:00Z", neverHeard: true }]
   unreachableNodes: [node3]
   hasOtherKey: true
@@ -63,6 +64,7 @@ configurationstate:
   settings: { loadBalancerClass: example.com/herald, chartWarnings: A warning }
   contestedServices:
     - { service: default/web, reason: StatusContested, at: "2026-01-01T00:00:00Z" }
+  refusedServices: [{ service: default/web, message: An error }]
   markingObstacles: { controller-x7k2p: { message: A cause, nextStep: A step } }
   refutedReports: [{ node: node2, reporter: node1, since: "2026-01-01T00:00:00Z" }]
   conditions:
