@@ -375,6 +375,30 @@ describe("Informer", () => {
     await informer.stop();
   });
 
+  test.each([401, 403])("warns once about a lasting %i after an outage", async (code) => {
+    const reasons: unknown[] = [];
+    const warn = (_: string, fields?: { reason?: unknown }): void =>
+      void reasons.push(fields?.reason);
+    const { client, clock, informer } = setUp({ log: { ...silentLogger, warn } });
+    const outage = new KubeError({ code: 503, reason: "Unavailable", message: "starting" });
+    const refusal = new KubeError({ code, reason: "Refused", message: "not allowed" });
+    const throttled = new KubeError({ code: 429, reason: "TooManyRequests", message: "busy" });
+    informer.start();
+    await clock.advance(60_000);
+    const warningsWith = async (times: number): Promise<unknown[]> => {
+      for (const error of [outage, throttled, refusal]) {
+        client.failNext({ verb: "list", times, error });
+      }
+      client.endWatches(outage);
+      await clock.advance(900_000);
+      return reasons.splice(0);
+    };
+    expect(await warningsWith(20)).toEqual([outage, refusal]);
+    expect(await warningsWith(3), "a starting API server refuses briefly").toEqual([outage]);
+    expect(await warningsWith(20)).toEqual([outage, refusal]);
+    await informer.stop();
+  });
+
   test("the informers of one client share a warning about an outage", async () => {
     const reported: string[] = [];
     const note = (event: string): void => void reported.push(event);

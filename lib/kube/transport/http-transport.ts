@@ -4,6 +4,7 @@
  */
 import http from "node:http";
 import type { KubeConfig } from "@kubernetes/client-node/dist/config.js";
+import { pageUrl } from "../../documentation.ts";
 import { messageOf } from "../../error-message.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Logger } from "../../runtime/log.ts";
@@ -318,10 +319,30 @@ function describeServer(server: string | undefined): string {
   return server === undefined ? "API server" : `API server ${server}`;
 }
 
+/**
+ * By OpenSSL's error code, why it refuses a certificate that Go's clients, such as kubectl, may
+ * accept. An impostor can cause the same errors, so no text may advise trusting the certificate.
+ */
+const CERTIFICATE_ERRORS: ReadonlyMap<unknown, string> = new Map([
+  [
+    "DEPTH_ZERO_SELF_SIGNED_CERT",
+    "self-signed certificate. Either the cluster's CA didn't sign it, or it has the same subject " +
+      "as that CA, which kubectl accepts but OpenSSL doesn't",
+  ],
+  [
+    "INVALID_PURPOSE",
+    "unsuitable certificate purpose. Either it wasn't issued for a server, or it has " +
+      "nsCertType=client, which kubectl accepts but OpenSSL doesn't",
+  ],
+]);
+
 function describeFailure(error: unknown): string {
   // For a host with several addresses Node collects one error per address, without a message.
   if (error instanceof AggregateError && error.message === "") {
     return error.errors.map(describeFailure).join(", ");
   }
-  return messageOf(error);
+  const cause = error instanceof Error && CERTIFICATE_ERRORS.get(Reflect.get(error, "code"));
+  if (!cause) return messageOf(error);
+  const page = pageUrl("troubleshooting.md#herald-refuses-the-api-servers-certificate");
+  return `${cause}. See ${page}`;
 }

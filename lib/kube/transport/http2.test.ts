@@ -30,15 +30,20 @@ const CERTIFICATES = `
   issue root company "$CA" '-key root.key'
   issue old kubernetes "$CA" '-key old.key'
   issue cluster kubernetes "$CA" '-CA root.crt -CAkey root.key'
-  issue server api subjectAltName=IP:127.0.0.1,DNS:api '-CA cluster.crt -CAkey cluster.key'`;
+  issue server api subjectAltName=IP:127.0.0.1,DNS:api '-CA cluster.crt -CAkey cluster.key'
+  BY_CLUSTER='-CA cluster.crt -CAkey cluster.key -force_pubkey server.pub'
+  openssl pkey -in server.key -pubout -out server.pub
+  issue same-subject kubernetes subjectAltName=IP:127.0.0.1 "$BY_CLUSTER"
+  issue client api 'subjectAltName=IP:127.0.0.1\nnsCertType=client' "$BY_CLUSTER"`;
 
-const pem = ((): Record<"old" | "cluster" | "cert" | "key", string> => {
+const pem = ((): Record<"old" | "cluster" | "cert" | "key" | "sameSubject" | "client", string> => {
   const cwd = mkdtempSync(join(tmpdir(), "herald-ca-"));
   const read = (name: string): string => readFileSync(join(cwd, name), "utf8");
   try {
     execFileSync("sh", ["-ec", CERTIFICATES], { cwd, stdio: "pipe" });
     const [old, cluster] = [read("old.crt"), read("cluster.crt")];
-    return { old, cluster, cert: read("server.crt"), key: read("server.key") };
+    const [sameSubject, client] = [read("same-subject.crt"), read("client.crt")];
+    return { old, cluster, sameSubject, client, cert: read("server.crt"), key: read("server.key") };
   } finally {
     rmSync(cwd, { recursive: true });
   }
@@ -62,6 +67,7 @@ interface Http2Fixture {
 async function connect(
   options: {
     ca?: string;
+    cert?: string;
     tlsServerName?: string;
     maxConcurrentStreams?: number;
     onRequest?: (stream: ServerHttp2Stream) => void;
@@ -71,7 +77,11 @@ async function connect(
   const sessions: ServerHttp2Session[] = [];
   const requests: string[] = [];
   const settings = { maxConcurrentStreams };
-  const server = http2.createSecureServer({ cert: pem.cert, key: pem.key, settings });
+  const server = http2.createSecureServer({
+    cert: options.cert ?? pem.cert,
+    key: pem.key,
+    settings,
+  });
   server.on("session", (session) => sessions.push(session));
   server.on("stream", (stream: ServerHttp2Stream, headers) => {
     requests.push(`${headers[":method"]} ${headers[":path"]}`);
@@ -226,6 +236,17 @@ describe("certificates", () => {
   ])("accepts %s", async (_, options) => {
     const { client } = await connect(options);
     expect(await client.get(nodes, name)).toEqual({});
+  });
+
+  test.each([
+    ["its CA's subject", { cert: pem.sameSubject }, "same subject"],
+    ["its CA's subject, in a chain", { cert: pem.sameSubject + pem.cluster }, "same subject"],
+    ["its CA's subject, and a wrong CA", { cert: pem.sameSubject, ca: pem.old }, "didn't sign it"],
+    ["nsCertType=client", { cert: pem.client }, "nsCertType"],
+  ])("says why it refuses a certificate with %s", async (_, options, cause) => {
+    const { client, requests } = await connect(options);
+    await expect(client.get(nodes, name)).rejects.toThrow(cause);
+    expect(requests).toEqual([]);
   });
 
   test.each([
