@@ -10,7 +10,7 @@ import { pods, type Service, services } from "../../lib/kube/objects.ts";
 import { ownNamespace } from "../../lib/kube/own-namespace.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
 import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
-import { exit, printOut } from "../../lib/runtime/process.ts";
+import { exit, ignoreDebugSignal, printOut } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { isReady, heraldPodsOf } from "../../lib/status/herald-pods.ts";
 import { conditionOf } from "../reconcile/conditions.ts";
@@ -21,6 +21,7 @@ const POLL_MS = 1_000;
 /** The reason of the condition Announced until a node has announced a new address. */
 const NOT_ANNOUNCED_YET = "NotAnnouncedYet";
 
+ignoreDebugSignal();
 const client = createKubeClient({
   kubeConfig: loadKubeConfig(),
   userAgent: `herald-test/${heraldVersion}`,

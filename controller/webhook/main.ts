@@ -9,7 +9,7 @@ import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
 import { collectGarbageEarly } from "../../lib/runtime/garbage-collector.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
-import { exit, onFatal } from "../../lib/runtime/process.ts";
+import { exit, ignoreDebugSignal, onFatal } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { CHUNK_BYTES } from "../../lib/server/connections.ts";
 import { createJsonServer, type JsonServer } from "./json-server.ts";
@@ -26,6 +26,7 @@ const MAX_REQUESTS = 8;
 let server: JsonServer | undefined;
 let connections = 0;
 
+ignoreDebugSignal();
 // Limit how many bytes each connection reads ahead. This must be the process's default, because a
 // socket that another process passes in takes no options.
 setDefaultHighWaterMark(false, CHUNK_BYTES);

@@ -11,6 +11,7 @@ import { createServer } from "node:net";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 import { parseArgs } from "node:util";
+import { ignoreDebugSignal } from "../../lib/runtime/process.ts";
 import { NODE, cacheFolder, searchPath } from "../programs.ts";
 import { PORTS } from "./ports.ts";
 
@@ -21,6 +22,7 @@ const { values } = parseArgs({
 
 const isRoot = process.getuid?.() === 0;
 
+ignoreDebugSignal();
 mkdirSync(cacheFolder(), { recursive: true });
 const folder = mkdtempSync(join(cacheFolder(), "playground-"));
 try {

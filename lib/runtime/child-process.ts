@@ -21,8 +21,9 @@ export function runNodeProgram(options: {
 }): Promise<string> {
   return new Promise((resolve, reject) => {
     const path = fileURLToPath(options.entry);
-    // An empty environment, because ours can contain secrets.
-    const child = spawn(process.execPath, [path], {
+    // An empty environment, because ours can contain secrets. So the flag that keeps SIGUSR1 from
+    // opening a debugger can't come from NODE_OPTIONS.
+    const child = spawn(process.execPath, ["--disable-sigusr1", path], {
       stdio: ["pipe", "pipe", "pipe"],
       env: {},
       timeout: options.timeoutMs,

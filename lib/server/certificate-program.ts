@@ -6,10 +6,11 @@
 
 import { messageOf } from "../error-message.ts";
 import { readStandardInput } from "../runtime/child-process.ts";
-import { exit, printError, printOut } from "../runtime/process.ts";
+import { exit, ignoreDebugSignal, printError, printOut } from "../runtime/process.ts";
 import { makeCertificate } from "./certificate-maker.ts";
 import type { CertificateRequest } from "./certificates.ts";
 
+ignoreDebugSignal();
 try {
   // certificates.ts writes a request of this shape.
   const request = JSON.parse(await readStandardInput()) as CertificateRequest;

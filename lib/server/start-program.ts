@@ -2,7 +2,7 @@
 import { handleViolations } from "../invariant.ts";
 import type { FlagTable, ParsedFlags } from "../runtime/flags.ts";
 import { createLogger, type Logger, type LogLevel } from "../runtime/log.ts";
-import { exit, onFatal, printError, printOut } from "../runtime/process.ts";
+import { exit, ignoreDebugSignal, onFatal, printError, printOut } from "../runtime/process.ts";
 import { heraldVersion } from "../runtime/version.ts";
 import { parseTlsSettings, type TlsSettings } from "./tls-settings.ts";
 
@@ -26,6 +26,7 @@ export function startProgram<V extends CommonFlags>(
   { name, purpose }: { readonly name: string; readonly purpose: string },
   commandLine: CommandLine<V>,
 ): { readonly flags: V; readonly log: Logger; readonly tls: TlsSettings } {
+  ignoreDebugSignal();
   const refuse = (message: string): never => {
     printError(`herald ${name}: ${message}\n`);
     return exit(1);

@@ -148,7 +148,12 @@ test.each(Object.keys(SPEAKER_ENVIRONMENT))(
 );
 
 /** Runs a program without an API server until it logs the event, and returns all its output. */
-async function outputUntil(event: string, program: string, args: string[]): Promise<string> {
+async function outputUntil(
+  event: string,
+  program: string,
+  args: string[],
+  preload?: string,
+): Promise<string> {
   const kubeconfig = join(dist, "../kubeconfig");
   writeFileSync(
     kubeconfig,
@@ -164,6 +169,7 @@ async function outputUntil(event: string, program: string, args: string[]): Prom
   // The program runs in a new network namespace, so that no packet leaves the machine.
   const script = 'ip link set lo up && exec "$@" 2>&1';
   const isolated = ["--net", "sh", "-c", script, "sh", process.execPath];
+  if (preload !== undefined) isolated.push(`--import=data:text/javascript,${encodeURI(preload)}`);
   const child = spawn("unshare", [...isolated, join(dist, program), ...args], {
     cwd: dist,
     env: {
@@ -184,6 +190,22 @@ async function outputUntil(event: string, program: string, args: string[]): Prom
   return assert.fail(`${program} didn't log ${event}:\n${output}`);
 }
 
+/**
+ * A module to preload. Once the program listens for SIGUSR1, it sends that signal, and logs the
+ * result. It keeps the program from ending before that.
+ */
+const SEND_SIGUSR1 = `
+  import { url } from "node:inspector";
+  process.exit = () => {};
+  setInterval(() => {
+    const handlers = process.listenerCount("SIGUSR1");
+    if (handlers === 0) return;
+    process.once("SIGUSR1", () =>
+      console.log(JSON.stringify({ event: "signaled", handlers, debugger: url() !== undefined })),
+    );
+    process.kill(process.pid, "SIGUSR1");
+  }, 50);`;
+
 describe.skipIf(process.getuid?.() !== 0)("needs root: from an empty directory", () => {
   // A V8 flag that is set too early would make Node.js compile a hundred of its modules again.
   test.each([
@@ -195,6 +217,14 @@ describe.skipIf(process.getuid?.() !== 0)("needs root: from an empty directory",
     expect(count("accepted")).toBeGreaterThan(50);
     expect(count("rejected")).toBeLessThan(10);
   });
+
+  test.each(["speaker", "controller", "webhooks", "certificate-program", "helm-test"])(
+    "SIGUSR1 reaches a handler of %s.mjs, and opens no debugger",
+    async (program) => {
+      const output = await outputUntil("signaled", `${program}.mjs`, [], SEND_SIGUSR1);
+      expect(output).toContain('{"event":"signaled","handlers":1,"debugger":false}');
+    },
+  );
 
   test("the packet thread finds the library for Go's regular expressions", async () => {
     const file = join(dist, "../excludel2.yaml");
