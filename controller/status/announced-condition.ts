@@ -131,7 +131,7 @@ export function settleMs(
     if (reason === "SomeConnectionsFail" || extent === "uncertain") return TEST_MS;
     // Kubernetes needs a moment to add a new port to the EndpointSlices.
     if (reason === "NoTargetPort") return SETTLE_MS;
-    // Speakers report only failures that last, so there is no need to wait any longer.
+    // Speakers have already confirmed the failure, unless the only pod has refused a connection.
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
     const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");

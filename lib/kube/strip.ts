@@ -265,7 +265,7 @@ function stripService(object: KubeObject): object {
 function portsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
   return ports === undefined
     ? {}
-    : { ports: ports.map((port) => defined(port, ["protocol", "port"])) };
+    : { ports: ports.map((port) => defined(port, ["protocol", "port", "targetPort"])) };
 }
 
 /**

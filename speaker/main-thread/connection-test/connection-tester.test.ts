@@ -12,7 +12,7 @@ import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
 import type { TestResult } from "./connection-test.ts";
 import { ConnectionTester } from "./connection-tester.ts";
 import { combineAddresses, combinePorts } from "./service-outcome.ts";
-import { namespace, NODES, type PortState, TesterFixture } from "./testers-fake.ts";
+import { namespace, NODES, type PortState, TesterFixture, withOnePod } from "./testers-fake.ts";
 
 test("one speaker tests the Service, and confirms a failure", async () => {
   const fixture = new TesterFixture();
@@ -321,16 +321,9 @@ test("another failure replaces the known one only if it lasts", async () => {
   expect(fixture.patches).toBe(before + 1);
 });
 
-function withOnePod(state: PortState, addresses?: string[]): TesterFixture {
-  const fixture = new TesterFixture(addresses);
-  fixture.pods = 1;
-  fixture.ports = new Map([[22, state]]);
-  return fixture;
-}
-
 test.each<[PortState, TestResult, number, number]>([
   ["open", "Connected", 1, 30_000],
-  ["closed", "Refused", 1, 30_000],
+  ["closed", "Refused", 2, 30_000],
   ["filtered", "Silence", 2, 50_000],
 ])("one pod whose port is %s gives %s, with %i SYNs in %i ms", async (state, result, syns, ms) => {
   const fixture = withOnePod(state);
@@ -350,7 +343,7 @@ test.each<[PortState[], TestResult]>([
 ])("two SYNs that find one pod %j give %s", async (answers, result) => {
   const fixture = withOnePod("filtered");
   fixture.nextAnswers = [...answers];
-  await fixture.pass(30_000);
+  await fixture.pass(10_000);
   expect([fixture.result, fixture.syns.length, fixture.patches]).toEqual([result, 2, 1]);
 });
 
@@ -358,7 +351,7 @@ test("a lost SYN doesn't hide that one pod listens on its second address", async
   const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
   const firstTest: PortState[] = ["closed", "open"];
   fixture.nextAnswers = [...firstTest, "closed", "filtered", "open"];
-  await fixture.pass(50_000);
+  await fixture.pass(30_000);
   expect([fixture.result, fixture.nextAnswers, fixture.patches]).toEqual(["Refused", [], 1]);
 });
 
@@ -369,7 +362,7 @@ test.each<[PortState[], TestResult, string]>([
 ])("only a silent address of one pod gets a second SYN: %j", async (answers, result, address) => {
   const fixture = withOnePod("open", ["10.0.0.80", "10.0.0.81"]);
   fixture.nextAnswers = [...answers];
-  await fixture.pass(15_000);
+  for (let step = 0; step < 15 && fixture.patches === 0; step++) await fixture.pass(1_000);
   expect(fixture.syns).toHaveLength(answers.length);
   expect(fixture.client.peekAll(serviceL2Statuses)).toMatchObject([
     { status: { test: { result, address } } },
@@ -377,7 +370,7 @@ test.each<[PortState[], TestResult, string]>([
 });
 
 test("a new tester keeps the cooldown of the former one", async () => {
-  const fixture = withOnePod("closed");
+  const fixture = withOnePod("open");
   await fixture.pass(5_000);
   fixture.putInSubnet("node1", "node2");
   fixture.setPods(1);
@@ -391,17 +384,6 @@ test("a test that a user asks for doesn't wait for the cooldown", async () => {
   fixture.patchStatus({ test: undefined });
   await fixture.pass(2_000);
   expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 2]);
-});
-
-test.each([3_000, 6_000])("a failure ends soon if the only pod is back after %i ms", async (ms) => {
-  const fixture = withOnePod("open");
-  await fixture.pass(5_000);
-  fixture.nextAnswers = ["closed"];
-  fixture.setPods(0);
-  await fixture.pass(ms);
-  fixture.setPods(1);
-  await fixture.pass(4_000);
-  expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 3]);
 });
 
 test.each([

@@ -37,6 +37,8 @@ export interface ServiceTest extends ConnectionTesterOptions {
   readonly isCanceled: () => boolean;
   /** Counts a port toward the rate limit, and returns the milliseconds to wait before its test. */
   readonly reserveSlot: () => number;
+  /** Called after SYNs were sent, even if the test then ends without an outcome. */
+  readonly onSynsSent: () => void;
 }
 
 /**
@@ -84,8 +86,8 @@ async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | 
 
 /**
  * Tests a port with one SYN for each address, and with a second one only if the pod doesn't answer.
- * More would reach no other pod. And the pod can be a virtual machine that limits the connections
- * from each source IP, which the test shares with all clients that kube-proxy masquerades.
+ * The pod can be a virtual machine that limits the connections from each source IP, which the test
+ * shares with all clients that kube-proxy masquerades.
  */
 async function testPortOfOnePod(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
   const first = await testAddresses(test, port, 1);
@@ -143,6 +145,7 @@ async function testAddresses(
       known.find((each) => each.address === address) ??
       (await runTest(tested, test.cluster.interfaces, test));
     if (outcome === undefined) continue;
+    if (outcome.connections !== undefined) test.onSynsSent();
     outcomes.push(addresses.length > 1 ? { ...outcome, address } : outcome);
     if (!isFromPod(outcome)) break;
   }

@@ -18,7 +18,7 @@
  */
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { Deadlines } from "../../state-machine/deadlines.ts";
-import type { TestResult } from "./connection-test.ts";
+import { Cooldown } from "./cooldown.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { portsToTest } from "./service-outcome.ts";
 import type { TesterView } from "./tester-view.ts";
@@ -40,15 +40,6 @@ const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as
  * fault, the speakers can disagree about who is alive, so that none of them takes that test.
  */
 const RETRY_MS = { newFailure: 5_000, noResult: 15_000, sameFailure: 30_000 } as const;
-/**
- * The shortest time between two tests of a Service with one pod, which can be a virtual machine
- * with `ufw limit`. That allows five connections in 30 seconds: one of a test, and four of
- * clients.
- *
- * `Silence` can mean that the limit is exceeded. It then counts each rejected SYN twice, so with a
- * client that tries every 10 seconds, an earlier test would keep it exceeded.
- */
-const COOLDOWN_MS = { usual: 30_000, afterSilence: 50_000 } as const;
 /**
  * A Service with up to this many ports is tested at the regular interval. One with twice as many is
  * tested half as often, and so on, so that it costs no more than a few other Services.
@@ -75,8 +66,8 @@ export class TestSchedule {
   readonly #startTest: StartTest;
   /** When each Service with a leader is tested next. */
   readonly #deadlines = new Deadlines();
-  /** When the cooldown of each Service with one pod ends. */
-  readonly #cooldowns = new Map<string, number>();
+  /** By Service. They outlive the leader's status, which is deleted while no pod is ready. */
+  readonly #cooldowns = new Map<string, Cooldown>();
   /** The Services that this speaker is testing now. */
   readonly #running = new Set<string>();
   /** The earliest time at which the rate limit allows the test of another port. */
@@ -100,13 +91,15 @@ export class TestSchedule {
   /** Schedules or cancels the test of a Service after one of its ServiceL2Statuses has changed. */
   statusChanged(service: string): void {
     const leader = this.#cluster.leaderOf(service);
-    // Without a result, a user has asked for a test, or a new leader gives it another source IP.
-    if (leader?.test === undefined) this.#cooldowns.delete(service);
     if (leader === undefined) return this.#deadlines.clear(service);
-    if (leader.test === undefined) return this.#testWithin(service, NEW_LEADER_DELAY_MS);
-    if (leader.test.from !== this.#options.node) this.startCooldown(service, leader.test.result);
+    const { clock, node } = this.#options;
+    if (leader.test === undefined) {
+      this.#cooldowns.get(service)?.allowEarlyRetry(clock.now());
+      return this.#testWithin(service, NEW_LEADER_DELAY_MS);
+    }
+    if (leader.test.from !== node) this.cooldownOf(service)?.start(leader.test.result, clock.now());
     if (this.#deadlines.get(service) !== undefined) return;
-    if (this.#options.isTurnedOff(service)) return this.turnedOnOrOff(service);
+    if (this.#options.isTurnedOff(service)) return this.endCooldown(service);
     // A speaker that starts finds many Services with a result. Spread them over the interval.
     this.#testWithin(service, this.#intervalMs() * this.#options.random.next());
   }
@@ -116,17 +109,26 @@ export class TestSchedule {
     if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
   }
 
-  /** Makes a Service due soon, despite a cooldown, so that it gets or loses its result. */
-  turnedOnOrOff(service: string): void {
+  /** Schedules an early test after a change of the Service's pods. A cooldown still delays it. */
+  podsChanged(service: string): void {
+    this.#cooldowns.get(service)?.podChanged();
+    this.serviceChanged(service);
+  }
+
+  /** Forgets the Service's tests, including one that still runs, and makes it due soon. */
+  endCooldown(service: string): void {
     this.#cooldowns.delete(service);
     this.serviceChanged(service);
   }
 
-  /** Delays the next test of a Service that was just tested, if it has one pod. */
-  startCooldown(service: string, result: TestResult | undefined): void {
-    const { clock, podCountOf } = this.#options;
-    const ms = result === "Silence" ? COOLDOWN_MS.afterSilence : COOLDOWN_MS.usual;
-    if (podCountOf(service) === 1) this.#cooldowns.set(service, clock.now() + ms);
+  /** The Service's cooldown with its leader. Undefined unless it has one pod and a TCP port. */
+  cooldownOf(service: string): Cooldown | undefined {
+    const { podCountOf, tcpPortsOf } = this.#options;
+    if (podCountOf(service) !== 1 || tcpPortsOf(service).length === 0) return undefined;
+    const leader = this.#cluster.leaderOf(service);
+    const known = this.#cooldowns.get(service);
+    if (known?.leader !== leader?.node) this.#cooldowns.set(service, new Cooldown(leader?.node));
+    return this.#cooldowns.get(service);
   }
 
   /** Schedules an early test of a Service whose test has just failed, or hasn't run. */
@@ -185,12 +187,11 @@ export class TestSchedule {
         this.#deadlines.set(service, now + CHANGE_DELAY_MS);
         continue;
       }
-      const cooldownEnd = this.#cooldowns.get(service) ?? now;
-      if (now < cooldownEnd && this.#options.podCountOf(service) === 1) {
+      const cooldownEnd = this.cooldownOf(service)?.endsAt ?? now;
+      if (now < cooldownEnd) {
         this.#deadlines.set(service, cooldownEnd);
         continue;
       }
-      this.#cooldowns.delete(service);
       this.#deadlines.set(service, now + this.#intervalMs() * this.#portFactor(service));
       const test = this.#startTest(service);
       if (test === undefined) continue;

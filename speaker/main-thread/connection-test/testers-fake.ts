@@ -8,6 +8,7 @@ import {
   type Service,
   serviceL2Statuses,
 } from "../../../lib/kube/objects.ts";
+import { stripServiceForSpeaker } from "../../../lib/kube/strip.ts";
 import { AddressTable } from "../../../lib/placement/address-table.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
@@ -42,7 +43,7 @@ const ANSWERS = { open: 0x12, closed: 0x14 } as const;
 const AT = { source: 26, target: 30, tcp: 34 } as const;
 
 /** A socket on whose network node1 answers for all of 10.0.0.0/24. */
-function leaderWith(onSyn: (port: number) => PortState): PacketSocket {
+export function leaderWith(onSyn: (port: number, address: number) => PortState): PacketSocket {
   const mac = parseMacAddress("02:00:00:00:00:01");
   const waiting: Uint8Array[] = [];
   return {
@@ -57,7 +58,7 @@ function leaderWith(onSyn: (port: number) => PortState): PacketSocket {
       }
       const sent = Buffer.from(frame);
       if (sent[AT.tcp + 13] !== SYN) return;
-      const state = onSyn(sent.readUInt16BE(AT.tcp + 2));
+      const state = onSyn(sent.readUInt16BE(AT.tcp + 2), sent.readUInt32BE(AT.target));
       if (state === "filtered") return;
       const answer = Buffer.from(frame);
       sent.copy(answer, AT.source, AT.target, AT.tcp);
@@ -118,8 +119,8 @@ export class TesterFixture {
   ports: Map<number, PortState> | undefined;
   pods = 2;
   isTurnedOff = false;
-  /** When each SYN was sent. */
-  readonly syns: number[] = [];
+  /** When each SYN was sent, and to which IPv4 address. */
+  readonly syns: { at: number; address: number }[] = [];
   /** What the next SYNs find, instead of the state in `ports`. */
   nextAnswers: PortState[] = [];
 
@@ -137,8 +138,8 @@ export class TesterFixture {
         },
       ],
     ]);
-    const onSyn = (port: number): PortState => {
-      this.syns.push(clock.now());
+    const onSyn = (port: number, address: number): PortState => {
+      this.syns.push({ at: clock.now(), address });
       return this.nextAnswers.shift() ?? this.ports?.get(port) ?? "filtered";
     };
     this.testers = NODES.map((node, index) => {
@@ -173,15 +174,26 @@ export class TesterFixture {
       statuses.start();
       return tester;
     });
+    this.announce();
+  }
+
+  /** Creates the leader's status, without a result. */
+  announce(node = "node1"): void {
+    this.leaders = [node];
     const [serviceNamespace, serviceName] = ["default", "web"];
     const labels = {
       "metallb.io/service-name": serviceName,
       "metallb.io/service-namespace": serviceNamespace,
     };
-    client.put(serviceL2Statuses, {
+    this.client.put(serviceL2Statuses, {
       metadata: { namespace, name: "l2-1", labels },
-      status: { node: "node1", serviceName, serviceNamespace, mac: "02:00:00:00:00:01" },
+      status: { node, serviceName, serviceNamespace, mac: "02:00:00:00:00:01" },
     });
+  }
+
+  /** Deletes the leader's status, as the leader does if no pod is ready for a second. */
+  async withdraw(): Promise<void> {
+    await this.client.delete(serviceL2Statuses, { namespace, name: "l2-1" });
   }
 
   patchStatus(fields: object): void {
@@ -219,6 +231,17 @@ export class TesterFixture {
     }
   }
 
+  changeTargetPort(): void {
+    const serviceWith = (targetPort: number): Service =>
+      stripServiceForSpeaker({
+        metadata: { namespace: "default", name: "web" },
+        spec: { type: "LoadBalancer", ports: [{ port: 22, targetPort }] },
+      });
+    for (const tester of this.testers) {
+      tester.serviceChanged({ kind: "updated", object: serviceWith(22), previous: serviceWith(2) });
+    }
+  }
+
   annotate(isOn: boolean): void {
     const serviceWith = (value: boolean): Service => {
       const annotations = { "metallb.io/connection-test": String(value) };
@@ -238,11 +261,15 @@ export class TesterFixture {
     return Object(this.client.peekAll(serviceL2Statuses)[0]?.status).test?.result;
   }
 
+  /** The most SYNs that one address has received in any period of this length. */
   mostSynsWithin(ms: number): number {
-    const { syns } = this;
-    return Math.max(
-      ...syns.map((from) => syns.filter((at) => at >= from && at <= from + ms).length),
+    const counts = this.syns.map(
+      (first, index) =>
+        this.syns
+          .slice(index)
+          .filter(({ at, address }) => address === first.address && at <= first.at + ms).length,
     );
+    return Math.max(...counts);
   }
 
   get patches(): number {
@@ -252,4 +279,12 @@ export class TesterFixture {
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 100) await this.clock.advance(100);
   }
+}
+
+/** A fixture whose Service has one pod, with port 22 in this state. */
+export function withOnePod(state: PortState, addresses?: string[]): TesterFixture {
+  const fixture = new TesterFixture(addresses);
+  fixture.pods = 1;
+  fixture.ports = new Map([[22, state]]);
+  return fixture;
 }

@@ -97,8 +97,9 @@ test.each([true, false])("a pod that is replaced counts once (ready: %s)", async
     conditions,
   }));
   const counts: number[] = [];
-  await reconciledAfter(serviceWith(), 0, (reconciler) => {
-    reconciler.endpointsChanged({ kind: "added", object: { ...sliceWith(0), endpoints } });
+  await reconciledAfter(serviceWith(), 1, (reconciler) => {
+    const previous = sliceWith(1);
+    reconciler.endpointsChanged({ kind: "updated", previous, object: { ...previous, endpoints } });
     counts.push(reconciler.endpointCountOf(KEY));
   });
   expect(counts).toEqual([1]);

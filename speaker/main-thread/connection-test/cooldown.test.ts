@@ -1,0 +1,110 @@
+import { expect, test } from "vitest";
+import { type TesterFixture, withOnePod } from "./testers-fake.ts";
+
+/** Makes the only pod unready for a while. */
+async function restartContainer(fixture: TesterFixture): Promise<void> {
+  fixture.setPods(0);
+  await fixture.withdraw();
+  await fixture.pass(2_000);
+  fixture.setPods(1);
+  fixture.announce();
+}
+
+/** Opens the port after 5 seconds, and returns the result after 10. */
+async function resultOfLateStart(fixture: TesterFixture): Promise<unknown> {
+  fixture.ports?.set(22, "closed");
+  await fixture.pass(5_000);
+  fixture.ports?.set(22, "open");
+  await fixture.pass(5_000);
+  return fixture.result;
+}
+
+test("a new pod that listens late is reachable soon", async () => {
+  expect(await resultOfLateStart(withOnePod("closed"))).toBe("Connected");
+});
+
+test.each([5_000, 20_000, 28_000, 40_000])(
+  "a container that restarts after %i ms and listens late is reachable soon",
+  async (ms) => {
+    const fixture = withOnePod("open");
+    await fixture.pass(ms);
+    await restartContainer(fixture);
+    expect(await resultOfLateStart(fixture)).toBe("Connected");
+  },
+);
+
+test("a pod gets an early retry although the one that it replaces has refused", async () => {
+  const fixture = withOnePod("closed");
+  await fixture.pass(36_000);
+  fixture.setPods(1);
+  expect(await resultOfLateStart(fixture)).toBe("Connected");
+});
+
+test("only the first refusal since an accepted connection gets an early retry", async () => {
+  const fixture = withOnePod("closed");
+  fixture.nextAnswers = ["closed", "closed", "closed", "open"];
+  await fixture.pass(170_000);
+  const seconds = fixture.syns.map(({ at }) => Math.round(at / 1000));
+  expect(seconds).toEqual([1, 7, 38, 68, 128, 135, 165]);
+});
+
+test.each([
+  ["closed", 10_000],
+  ["filtered", 10_000],
+  ["filtered", 8_000],
+] as const)("a new targetPort ends the cooldown of a %s port after %i ms", async (state, ms) => {
+  const fixture = withOnePod(state);
+  await fixture.pass(ms);
+  fixture.ports?.set(22, "open");
+  fixture.changeTargetPort();
+  await fixture.pass(4_000);
+  expect(fixture.result).toBe("Connected");
+});
+
+test("a new leader ends the cooldown", async () => {
+  const fixture = withOnePod("closed");
+  await fixture.pass(10_000);
+  await fixture.withdraw();
+  fixture.announce("node2");
+  await fixture.pass(2_000);
+  expect(fixture.result).toBe("Refused");
+});
+
+test("a restart doesn't shorten the cooldown after silence", async () => {
+  const fixture = withOnePod("filtered");
+  await fixture.pass(10_000);
+  await restartContainer(fixture);
+  await fixture.pass(45_000);
+  expect(fixture.syns).toHaveLength(2);
+});
+
+test("a test is repeated soon if the pod wasn't ready at its end", async () => {
+  const fixture = withOnePod("open");
+  fixture.nextAnswers = ["filtered"];
+  await fixture.pass(1_200);
+  fixture.setPods(0);
+  await fixture.pass(5_000);
+  fixture.setPods(1);
+  await fixture.pass(7_000);
+  expect([fixture.result, fixture.syns.length, fixture.patches]).toEqual(["Connected", 2, 1]);
+});
+
+test("a failure starts no cooldown if its test began with two pods", async () => {
+  const fixture = withOnePod("filtered");
+  fixture.pods = 2;
+  await fixture.pass(7_000);
+  fixture.ports?.set(22, "open");
+  fixture.setPods(1);
+  await fixture.pass(8_000);
+  expect([fixture.result, fixture.patches]).toEqual(["Connected", 2]);
+});
+
+test("a test that sends no SYN starts no cooldown", async () => {
+  const fixture = withOnePod("open");
+  fixture.ports = undefined;
+  await fixture.pass(5_000);
+  expect(fixture.result).toBe("NoHost");
+  fixture.ports = new Map([[80, "open"]]);
+  await fixture.pass(5_000);
+  expect(fixture.result).toBe("Connected");
+});
