@@ -47,17 +47,46 @@ test("an isolated speaker reports no failure, and tests soon afterwards", async 
 
 test("a Service that no speaker took for its first test is tested soon", async () => {
   const fixture = new TesterFixture();
-  const setLeader = (state: "alive" | "down", before: "alive" | "down"): void => {
-    for (const tester of fixture.testers.slice(1)) {
-      tester.onThreadMessage({ kind: "member", node: "node1", state, before });
-    }
-  };
-  setLeader("down", "alive");
+  fixture.setLeaderState("down", "alive");
   await fixture.pass(3_000);
   expect(fixture.tests).toEqual([]);
-  setLeader("alive", "down");
+  fixture.setLeaderState("alive", "down");
   await fixture.pass(25_000);
   expect(fixture.patches).toBe(1);
+});
+
+test.each([
+  [0, 3_800],
+  [1_200, 10_000],
+  [0, 19_900],
+])("a leader's speaker that stops at %i ms for %i ms causes no failure", async (at, ms) => {
+  const fixture = new TesterFixture();
+  fixture.pods = 1;
+  await fixture.pass(at);
+  fixture.setLeaderState("away", "alive");
+  await fixture.pass(ms);
+  fixture.setLeaderState("alive", "away");
+  fixture.ports = new Map([[80, "open"]]);
+  await fixture.pass(7_000);
+  expect([fixture.result, fixture.patches]).toEqual(["Connected", 1]);
+});
+
+test("a leader whose speaker stays away is reported after the time for a restart", async () => {
+  const fixture = new TesterFixture();
+  fixture.setLeaderState("away", "alive");
+  await fixture.pass(20_000);
+  expect(fixture.result).toBeUndefined();
+  await fixture.pass(10_000);
+  expect(fixture.result).toBe("NoHost");
+});
+
+test("a leader whose node was down gets no time for a restart", async () => {
+  const fixture = new TesterFixture();
+  fixture.setLeaderState("away", "alive");
+  fixture.setLeaderState("down", "away");
+  fixture.setLeaderState("away", "down");
+  await fixture.pass(5_000);
+  expect(fixture.result).toBe("NoHost");
 });
 
 test("a result says whether its test came from another subnet", async () => {

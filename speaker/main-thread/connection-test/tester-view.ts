@@ -8,6 +8,7 @@ import { rank } from "../../../lib/placement/rank.ts";
 import { leaderAmong } from "../../../lib/status/leader.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import type { MemberInfo } from "../../election/messages/message.ts";
+import { RESTART_TIMEOUT_MS } from "../../election/timing.ts";
 import { describeInterfaces, interfacesAs, isInSubnet } from "../../election/vip/interfaces.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { serviceOf } from "../status/writers/leader-statuses.ts";
@@ -41,6 +42,8 @@ export class TesterView {
   readonly alive = new Set<string>();
   /** The other nodes that are down, or that this node can't reach. */
   readonly #down = new Set<string>();
+  /** When the speaker of each other node last went away while its node stayed up. */
+  readonly #stoppedAt = new Map<string, number>();
   /** The other nodes whose speakers have lost the API server, and so can't write a result. */
   readonly #unsynced = new Set<string>();
   /** The interfaces and MAC addresses that the other nodes have last published. */
@@ -63,7 +66,16 @@ export class TesterView {
     } else if (message.kind === "member") {
       setIncluded(this.#down, message.node, message.state === "down");
       setIncluded(this.alive, message.node, message.state === "alive");
+      if (message.state === "down") this.#stoppedAt.delete(message.node);
+      if (message.state === "away" && message.before !== "down") {
+        this.#stoppedAt.set(message.node, this.#options.clock.now());
+      }
     }
+  }
+
+  /** Whether the time that the leader's speaker gets for a restart has run at or after `since`. */
+  mayHaveRestarted({ node = "" }: LeaderStatus, since: number): boolean {
+    return since < (this.#stoppedAt.get(node) ?? -Infinity) + RESTART_TIMEOUT_MS;
   }
 
   /** The other node that has this MAC address and isn't down, if there is one. */

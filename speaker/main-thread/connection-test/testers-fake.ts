@@ -14,6 +14,7 @@ import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../../lib/runtime/random-fake.ts";
 import { infoOf, linkOf } from "../../election/context-fake.ts";
+import type { PeerState } from "../../election/election-protocol.ts";
 import { answerArp } from "../../layer2/responder.ts";
 import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
@@ -202,6 +203,13 @@ export class TesterFixture {
       ...object,
       status: { ...Object(object.status), ...fields },
     });
+  }
+
+  /** Tells the other testers about a new state of node1's speaker. */
+  setLeaderState(state: PeerState, before: PeerState): void {
+    for (const tester of this.testers.slice(1)) {
+      tester.onThreadMessage({ kind: "member", node: "node1", state, before });
+    }
   }
 
   /** Simulates a partition: node4 and the other nodes see each other in this state from now on. */
