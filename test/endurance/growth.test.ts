@@ -5,6 +5,7 @@ test.each([
   ["a level process", () => 0, 100, []],
   ["one outlier", (round: number) => (round === 15 ? 1e6 : 0), 100, []],
   ["one step", (round: number) => (round < 8 ? 0 : 131_072), 100, []],
+  ["a table that doubles", (round: number) => (round < 8 ? 262_144 : 524_288), 100, ["malloc"]],
   ["100 bytes for each ping", (round: number) => round * 10_000, 100, ["malloc"]],
   ["a process that did no work", () => 0, 0, ["pings"]],
 ])("the endurance check judges %s", (_name, mallocAt, pings, expected) => {
