@@ -1,6 +1,8 @@
 /**
  * What a whole installation costs on three nodes while nothing happens. The products run in three
  * labs at the same time, so that other programs on the machine disturb all alike.
+ *
+ * `--only-memory` leaves out the other figures. Use it on a busy machine, which distorts CPU time.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
@@ -17,9 +19,13 @@ import { expectNoRestarts, install, repeatProbe } from "./installation.ts";
 import { type NodeUsage, usageOf } from "./node-usage.ts";
 import { type Product, products } from "./products.ts";
 
+const ONLY_MEMORY = process.argv.includes("--only-memory");
 /** Time for the work of the start to end, and for Herald's idle webhooks to stop. */
 const SETTLE_MS = numberOption("settle-seconds", 50) * 1000;
-/** The CPU time is measured again after this time, because the first minutes can cost more. */
+/**
+ * When the memory is measured, and the CPU time again. In the first minutes, a program can need
+ * less memory and more CPU time.
+ */
 const LASTING_MS = 15 * 60_000;
 /**
  * Time between two readings of the memory. All steps together last for a whole number of periods of
@@ -48,9 +54,9 @@ try {
   console.log(`All products work after ${Math.round(performance.now() / 1000)} s`);
   const lastingAt = Date.now() + LASTING_MS;
   await sleep(SETTLE_MS);
-  await Promise.all(installations.map(measure));
+  if (!ONLY_MEMORY) await Promise.all(installations.map(measureEarly));
   await sleep(Math.max(0, lastingAt - Date.now()));
-  await Promise.all(installations.map(measureLastingCpu));
+  await Promise.all(installations.map(measureLasting));
   failed = false;
 } finally {
   stopping.abort();
@@ -71,26 +77,18 @@ async function start(product: Product, index: number): Promise<Installation> {
   return { product, lab, audit };
 }
 
-async function measure({ product, lab, audit }: Installation): Promise<void> {
+/** Measures the CPU time and the API requests of the first minutes. */
+async function measureEarly({ product, lab, audit }: Installation): Promise<void> {
   const first = usageOfNodes(lab);
   const since = Date.now();
   const machineBefore = machineTimes();
-
-  const readings: NodeUsage[][] = [];
-  for (let step = 1; step <= STEPS; step++) {
-    await sleep(since + step * STEP_MS - Date.now());
-    readings.push(usageOfNodes(lab));
-  }
+  await sleep(STEPS * STEP_MS);
+  const last = usageOfNodes(lab);
   const tookMs = Date.now() - since;
   const machine = machineTimes();
-  const last = readings.at(-1) ?? [];
   await expectNoRestarts(lab);
 
   const print = printerOf(product);
-  const memoryGoal = "<= 1.2 x MetalLB's default";
-  print(PSS, median(readings.map((each) => sum(each, "pss"))), "MB", memoryGoal);
-  print(ANONYMOUS, median(readings.map((each) => sum(each, "anonymous"))), "MB", memoryGoal);
-
   const idleShare = (machine.idle - machineBefore.idle) / (machine.all - machineBefore.all);
   print(CPU, millicoresOf({ first, last, tookMs }));
   // Print how idle the machine was, because on a busy one, the same work takes more CPU time.
@@ -106,19 +104,29 @@ async function measure({ product, lab, audit }: Installation): Promise<void> {
   print(WRITES, Math.round((writes.length * DAY_MS) / tookMs));
 
   console.log(`${product.name}: ${timeouts.length} watches, ${summarize(requests)}`);
+}
+
+/** Measures the memory and the CPU time of programs that have run for a while. */
+async function measureLasting({ product, lab }: Installation): Promise<void> {
+  const first = usageOfNodes(lab);
+  const since = Date.now();
+  const readings: NodeUsage[][] = [];
+  for (let step = 1; step <= STEPS; step++) {
+    await sleep(since + step * STEP_MS - Date.now());
+    readings.push(usageOfNodes(lab));
+  }
+  const tookMs = Date.now() - since;
+  const last = readings.at(-1) ?? [];
+  await expectNoRestarts(lab);
+
+  const print = printerOf(product);
+  if (!ONLY_MEMORY) print(LASTING_CPU, millicoresOf({ first, last, tookMs }));
+  const memoryGoal = "<= 1.2 x MetalLB's default";
+  print(PSS, median(readings.map((each) => sum(each, "pss"))), "MB", memoryGoal);
+  print(ANONYMOUS, median(readings.map((each) => sum(each, "anonymous"))), "MB", memoryGoal);
   for (const { pss, anonymous, programs } of last) {
     console.log(`  ${pss.toFixed(0)} MB, ${anonymous.toFixed(0)} anonymous: ${programs.join(" ")}`);
   }
-}
-
-async function measureLastingCpu({ product, lab }: Installation): Promise<void> {
-  const first = usageOfNodes(lab);
-  const since = Date.now();
-  await sleep(STEPS * STEP_MS);
-  const last = usageOfNodes(lab);
-  const tookMs = Date.now() - since;
-  await expectNoRestarts(lab);
-  printerOf(product)(LASTING_CPU, millicoresOf({ first, last, tookMs }));
 }
 
 type Print = (quantity: string, value: number, unit?: string, goal?: string) => void;
