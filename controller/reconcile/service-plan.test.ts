@@ -5,6 +5,7 @@ import { Allocator } from "../allocator/allocator.ts";
 import { ANNOTATION, DUAL_STACK, oneAddress } from "../scenarios/world-fake.ts";
 import { decideService, planService } from "./service-plan.ts";
 import { readServiceRequest } from "./service-request.ts";
+import { removalPatch } from "./service-status.ts";
 
 test("an event names the second address of a Service when it arrives", async () => {
   const world = oneAddress();
@@ -90,6 +91,11 @@ test.each([
   world.change("a", ({ status }) => Object.assign(status ?? {}, { loadBalancer: { ingress } }));
   await world.settle(2_000);
   expect(world.get("a").status).toEqual(before);
+});
+
+test("a patch for any version can't hit a new Service of the same name", () => {
+  const service: Service = { metadata: { name: "a", uid: "old" }, spec: {} };
+  expect(removalPatch(service).metadata).toEqual({ uid: "old" });
 });
 
 function plan(service: Service): ReturnType<typeof planService> {

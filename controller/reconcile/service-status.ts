@@ -9,12 +9,7 @@ import {
   wasNeverAnnounced,
 } from "../../lib/config/service-conditions.ts";
 import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
-import {
-  formatIpAddress,
-  includesAddress,
-  type IpAddress,
-  tryParseIpAddress,
-} from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
 import { conditionOf, type NewCondition, withAnnouncedTime, withCondition } from "./conditions.ts";
 
 /**
@@ -30,12 +25,13 @@ const NOT_ANNOUNCED_YET: NewCondition = {
 };
 
 /**
- * A JSON merge patch for services/status. It applies only to the version of the Service that it was
- * made from.
+ * A JSON merge patch for services/status. With a resourceVersion, it applies only to that version
+ * of the Service.
  */
 export interface ServiceStatusPatch {
   readonly metadata: {
     readonly resourceVersion?: string;
+    readonly uid?: string;
     readonly annotations?: Readonly<Record<string, string | null>>;
   };
   readonly status: {
@@ -92,21 +88,15 @@ export function statusPatch(
 }
 
 /**
- * A JSON patch (RFC 6902) for services/status that only removes these addresses. The owner of the
- * Service can't make it fail: it applies after an edit too, and needs no room in the object. It's
- * rejected if the addresses in the status have changed, so it never adds one, however late it is.
+ * A patch that removes all addresses from the status. It applies to any version of the Service, and
+ * needs no room in it. It names no address, so it can't add one, however late it arrives.
  */
-export function removalPatch({ metadata, status }: Service, lost: readonly IpAddress[]): object[] {
-  const current = status?.loadBalancer?.ingress ?? [];
-  const ingress = current.filter(({ ip = "" }) => {
-    const address = tryParseIpAddress(ip);
-    return address !== undefined && !includesAddress(lost, address);
-  });
-  return [
-    { op: "test", path: "/metadata/uid", value: metadata.uid },
-    { op: "test", path: "/status/loadBalancer/ingress", value: current },
-    { op: "replace", path: "/status/loadBalancer", value: ingress.length > 0 ? { ingress } : {} },
-  ];
+export function removalPatch({ metadata: { uid } }: Service): ServiceStatusPatch {
+  // The UID keeps the patch from applying to a new Service with the same name.
+  return {
+    metadata: uid === undefined ? {} : { uid },
+    status: { loadBalancer: { ingress: null } },
+  };
 }
 
 /** Replaces an empty list with null, which removes the field in a merge patch. */

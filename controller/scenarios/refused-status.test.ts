@@ -47,7 +47,6 @@ test.each([
   [403, `${FORBIDDEN} User "u" cannot patch resource "services/status"`],
   [403, `${FORBIDDEN} not yet ready to handle request`],
   [409, "the object has been modified"],
-  [422, "the server rejected our request due to an error in our request"],
   [429, "too many requests"],
   [500, 'Internal error occurred: failed calling webhook "w"'],
 ])("%i %s is no refusal", async (code, message) => {

@@ -1,5 +1,5 @@
 /** A tenant tries to get another namespace's traffic, or to mislead an administrator. */
-import { describe, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   ipAddressPools,
   namespaces,
@@ -36,12 +36,7 @@ async function sharedAddress(
 }
 
 function addressOfThief(world: World): string | undefined {
-  return addressesOfThief(world)[0];
-}
-
-function addressesOfThief(world: World): (string | undefined)[] {
-  const ingress = world.client.peek(services, THIEF)?.status?.loadBalancer?.ingress ?? [];
-  return ingress.map(({ ip }) => ip);
+  return world.client.peek(services, THIEF)?.status?.loadBalancer?.ingress?.[0]?.ip;
 }
 
 function changeThief(world: World, spec: Service["spec"], annotations?: object): void {
@@ -114,59 +109,49 @@ test.each([
   expect([addressOfThief(world), world.ip("web")]).toEqual([undefined, SHARED]);
 });
 
-describe("a patch that takes the port away, and arrives late,", () => {
-  /** Lets a dual-stack thief take the port. The function that it returns delivers the patch. */
-  async function withLatePatch(): Promise<[World, () => Promise<unknown>]> {
-    const world = await sharedAddress();
-    world.pool("p", ["10.0.0.1-10.0.0.4", "fd00::1/128"]);
-    changeThief(world, DUAL_STACK);
-    await world.settle(5_000);
-    const patch = world.client.patch.bind(world.client);
-    const arrival = Promise.withResolvers<void>();
-    let late: Promise<unknown> = Promise.resolve();
-    vi.spyOn(world.client, "patch").mockImplementationOnce((...request) => {
-      const result = arrival.promise.then(() => patch(...request));
-      late = result.catch(() => {});
-      return result;
-    });
-    changeThief(world, PORT_80);
-    await world.settle();
-    expect(addressesOfThief(world)).toEqual([SHARED, "fd00::1"]);
-    const deliver = (): Promise<unknown> => {
-      arrival.resolve();
-      return late;
-    };
-    return [world, deliver];
-  }
+test("a late patch that takes the port away gives no IP twice", async () => {
+  const world = await sharedAddress();
+  world.pool("p", ["10.0.0.1-10.0.0.4"]);
+  await world.settle(5_000);
+  const patch = world.client.patch.bind(world.client);
+  const arrival = Promise.withResolvers<void>();
+  const applied = Promise.withResolvers<void>();
+  vi.spyOn(world.client, "patch").mockImplementationOnce((...request) =>
+    arrival.promise.then(() => patch(...request)).finally(applied.resolve),
+  );
+  // The thief is allocated 10.0.0.2 as a replacement, and the patch hangs.
+  changeThief(world, PORT_80);
+  await world.settle();
+  // Before a new Service gets an IP, the thief is allocated the one that it requests.
+  changeThief(world, { loadBalancerIP: "10.0.0.3" });
+  world.service("new");
+  await world.settle();
+  // The next edit frees the replacement.
+  changeThief(world, { selector: { app: "edited" } });
+  world.service("other", { spec: { loadBalancerIP: "10.0.0.2" } });
+  await world.settle();
+  expect([addressOfThief(world), world.ip("other")]).toEqual([SHARED, "10.0.0.2"]);
 
-  test("doesn't add the replacement, which another Service has by then", async () => {
-    const [world, deliver] = await withLatePatch();
-    changeThief(world, { loadBalancerIP: "10.0.0.3" });
-    // Before a new Service gets an IP, the thief is allocated the one that it requests.
-    world.service("new");
-    await world.settle();
-    changeThief(world, { selector: { app: "edited" } });
-    world.service("other", { spec: { loadBalancerIP: "10.0.0.2" } });
-    await world.settle();
-    await deliver();
-    expect([addressesOfThief(world), world.ip("other")]).toEqual([["fd00::1"], "10.0.0.2"]);
-  });
+  arrival.resolve();
+  await applied.promise;
+  expect(addressOfThief(world)).toBeUndefined();
+  await world.settle();
+  expect([addressOfThief(world), world.ip("other")]).toEqual(["10.0.0.3", "10.0.0.2"]);
+});
 
-  test.each([
-    ["doesn't bring back an IP that has left the status", {}, ["10.0.0.3"]],
-    ["leaves a new Service of the same name alone", { uid: "new" }, [SHARED, "fd00::1"]],
-  ])("%s", async (_, metadata, ips) => {
-    const [world, deliver] = await withLatePatch();
-    const thief = world.client.peek(services, THIEF) as Service;
-    if ("uid" in metadata) world.client.remove(services, THIEF);
-    world.client.put(services, {
-      ...thief,
-      metadata: { ...thief.metadata, ...metadata },
-      status: { loadBalancer: { ingress: ips.map((ip) => ({ ip, ipMode: "VIP" as const })) } },
-    });
-    await deliver();
-    expect(addressesOfThief(world)).toEqual(ips);
-  });
+test("a tenant whose move is refused keeps the shared IP, until it takes the port", async () => {
+  const world = new World();
+  const client = new DelayingClient(world.client);
+  await sharedAddress(world, client);
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  client.refuses = (_name, patch) => JSON.stringify(patch).includes("10.0.0.2");
+  changeThief(world, { loadBalancerIP: "10.0.0.2" });
+  await world.settle(60_000);
+  expect(addressOfThief(world)).toBe(SHARED);
+
+  changeThief(world, PORT_80);
+  await world.settle(AT_ONCE_MS);
+  expect(addressOfThief(world)).toBeUndefined();
 });
 
 test("Services of two namespaces keep their shared IP while its pool is replaced", async () => {

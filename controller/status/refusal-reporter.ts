@@ -128,13 +128,12 @@ function messageOf({ messages: [first] }: Refusal): string {
 
 /**
  * Whether admission has denied the request, or its result is invalid or too large. A webhook can
- * deny with any HTTP status. The messages that don't count are those of an API server that is
- * starting, and the one for a JSON patch whose test fails because the status has changed.
+ * deny with any HTTP status. The two messages that don't count are those of an API server that is
+ * starting.
  */
 function isRefusal(error: unknown): error is KubeError {
   if (!(error instanceof KubeError)) return false;
   if (deniedBy(error.message) !== undefined || isTooLarge(error.message)) return true;
   const mayBeStarting = /cannot patch resource|not yet ready to handle/.test(error.message);
-  const isOutdated = error.message.startsWith("the server rejected our request");
-  return [400, 403, 422].includes(error.code) && !mayBeStarting && !isOutdated;
+  return [400, 403, 422].includes(error.code) && !mayBeStarting;
 }

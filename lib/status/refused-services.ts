@@ -65,7 +65,8 @@ function adviceFor(message: string): string {
   const isOwnPolicy = message.replace(BY_POLICY, "").startsWith("request: Herald's controller ");
   return isOwnPolicy
     ? "That is Herald's own policy, so a mutating webhook probably adds a label or an annotation " +
-        "to Herald's request. Exclude the resource services/status from that webhook."
+        "to Herald's request. Exclude the resource services/status from that webhook. " +
+        "If there is none, remove any invalid UTF-8 from the Service's metadata."
     : `Change the ${deniedBy(message) ?? "webhook or policy that causes this"}, ` +
         "so that Herald's controller can update the resource services/status.";
 }

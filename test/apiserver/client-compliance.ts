@@ -192,28 +192,6 @@ function declarePatchTests(): void {
 }
 
 function declareMergeTests(): void {
-  test("a JSON patch applies only if its tests pass", async () => {
-    const name = { namespace, name: "json" };
-    await client.create(services, {
-      metadata: name,
-      spec: { type: "LoadBalancer", ports: [{ port: 80 }] },
-    });
-    const ingress = [{ ip: "192.0.2.1", ipMode: "VIP" }];
-    const patch = [
-      { op: "test", path: "/status/loadBalancer/ingress", value: ingress },
-      { op: "replace", path: "/status/loadBalancer", value: {} },
-    ];
-    const subresource = "status";
-    const remove = (): Promise<Service> =>
-      client.patch(services, name, patch, { subresource, type: "json" });
-    await client.patch(services, name, { status: { loadBalancer: { ingress } } }, { subresource });
-    expect((await remove()).status?.loadBalancer).toEqual({});
-    await expect(remove()).rejects.toMatchObject({
-      code: 422,
-      message: "the server rejected our request due to an error in our request",
-    });
-  });
-
   test("a strategic patch merges a Service's conditions by type", async () => {
     const name = { namespace, name: "conditions" };
     await client.create(services, {

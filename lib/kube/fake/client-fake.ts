@@ -14,7 +14,7 @@ import {
   type WatchOptions,
 } from "../client.ts";
 import type { KubeObject, ResourceType } from "../objects.ts";
-import { jsonPatch, mergePatch, strategicMergePatch } from "./patch-fake.ts";
+import { mergePatch, strategicMergePatch } from "./patch-fake.ts";
 import { matchesList } from "./selectors-fake.ts";
 import { FakeWatches } from "./watches-fake.ts";
 
@@ -220,8 +220,8 @@ export class FakeKubeClient implements KubeClient {
     options: PatchOptions = {},
   ): Promise<T> {
     await this.#enter({ verb: "patch", plural: type.plural, name, body: asJson(patch), options });
-    if (options.dryRun === true) {
-      throw new Error("the fake has no dry runs: test with an API server");
+    if (options.type === "json" || options.dryRun === true) {
+      throw new Error("the fake has no JSON patches and no dry runs: test with an API server");
     }
     const copy = asJson(patch);
     const existing = this.#table(type).get(keyOf(name));
@@ -241,8 +241,9 @@ export class FakeKubeClient implements KubeClient {
         message: "custom resources take no strategic merge patch",
       });
     }
-    const merge = options.type === "strategic" ? strategicMergePatch : mergePatch;
-    const patched = (options.type === "json" ? jsonPatch(found, copy) : merge(found, copy)) as T;
+    const patched = (
+      options.type === "strategic" ? strategicMergePatch(found, copy) : mergePatch(found, copy)
+    ) as T;
     return structuredClone(
       this.#update(type, {
         existing: found,

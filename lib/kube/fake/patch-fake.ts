@@ -2,8 +2,6 @@
  * The patch types of the API, as far as the fake API server needs them. Values are JSON; nothing is
  * changed in place.
  */
-import { isDeepStrictEqual } from "node:util";
-import { KubeError } from "../client.ts";
 
 type Json = Record<string, unknown>;
 
@@ -19,28 +17,6 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
   for (const [key, value] of Object.entries(patch)) {
     if (value === null) delete result[key];
     else result[key] = mergePatch(result[key], value);
-  }
-  return result;
-}
-
-/**
- * JSON patch, RFC 6902, with the operations "test" and "replace" on the fields of objects.
- *
- * @throws KubeError if a test fails or a field is missing
- */
-export function jsonPatch(target: unknown, patch: unknown): unknown {
-  const result = structuredClone(target);
-  for (const { op, path, value } of patch as { op: string; path: string; value: unknown }[]) {
-    if (op !== "test" && op !== "replace") throw new Error(`the fake has no operation "${op}"`);
-    const keys = path.split("/").slice(1);
-    const field = keys.pop() ?? "";
-    const parent = keys.reduce((each, key) => (isObject(each) ? each[key] : undefined), result);
-    const exists = isObject(parent) && field in parent;
-    if (!exists || (op === "test" && !isDeepStrictEqual(parent[field], value))) {
-      const message = "the server rejected our request due to an error in our request";
-      throw new KubeError({ code: 422, reason: "Invalid", message });
-    }
-    parent[field] = value;
   }
   return result;
 }
