@@ -33,11 +33,35 @@ test.each([5_000, 20_000, 28_000, 40_000])(
   },
 );
 
-test("a pod gets an early retry although the one that it replaces has refused", async () => {
+test.each([4_000, 36_000, 45_000])(
+  "a pod that replaces one that has refused for %i ms is reachable soon",
+  async (ms) => {
+    const fixture = withOnePod("closed");
+    await fixture.pass(ms);
+    fixture.setPods(1);
+    expect(await resultOfLateStart(fixture)).toBe("Connected");
+  },
+);
+
+test("many ports don't delay the early retry", async () => {
   const fixture = withOnePod("closed");
-  await fixture.pass(36_000);
-  fixture.setPods(1);
-  expect(await resultOfLateStart(fixture)).toBe("Connected");
+  const ports = Array.from({ length: 9 }, (_, index) => 22 + index);
+  fixture.ports = new Map(ports.map((port) => [port, "closed"]));
+  await fixture.pass(5_000);
+  fixture.ports = new Map(ports.map((port) => [port, "open"]));
+  await fixture.pass(10_000);
+  expect(fixture.result).toBe("Connected");
+});
+
+test("a Service that is deleted during its test leaves no timer", async () => {
+  const fixture = withOnePod("filtered");
+  await fixture.pass(1_200);
+  fixture.setPods(0);
+  await fixture.withdraw();
+  await fixture.pass(60_000);
+  const { timers } = fixture.clock;
+  for (const tester of fixture.testers) await tester.stop();
+  expect(fixture.clock.timers).toBe(timers);
 });
 
 test("only the first refusal since an accepted connection gets an early retry", async () => {

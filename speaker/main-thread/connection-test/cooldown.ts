@@ -56,8 +56,12 @@ export class Cooldown {
     this.#earlyRetryAt = now + EARLY_RETRY_MS;
   }
 
-  /** Makes the next refusal a first one, because the application may be starting again. */
-  podChanged(): void {
+  /**
+   * Makes the next refusal a first one, because the application may be starting again. If the last
+   * refusal can be that of a former pod, the time for an early retry starts now.
+   */
+  podChanged(now: number): void {
+    if (this.#hasRefused || this.#earlyRetryAt !== Infinity) this.allowEarlyRetry(now);
     this.#hasRefused = false;
   }
 }

@@ -111,7 +111,7 @@ export class TestSchedule {
 
   /** Schedules an early test after a change of the Service's pods. A cooldown still delays it. */
   podsChanged(service: string): void {
-    this.#cooldowns.get(service)?.podChanged();
+    this.#cooldowns.get(service)?.podChanged(this.#options.clock.now());
     this.serviceChanged(service);
   }
 
@@ -182,6 +182,7 @@ export class TestSchedule {
     for (let started = 0; started < TESTS_PER_BATCH;) {
       const service = this.#deadlines.popDue(now);
       if (service === undefined) break;
+      if (this.#cluster.leaderOf(service) === undefined) continue;
       if (this.#running.has(service)) {
         // A change during a running test can invalidate its result, so test again soon.
         this.#deadlines.set(service, now + CHANGE_DELAY_MS);
