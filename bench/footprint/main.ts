@@ -1,8 +1,6 @@
 /**
  * What a whole installation costs on three nodes while nothing happens. The products run in three
  * labs at the same time, so that other programs on the machine disturb all alike.
- *
- * `--only-memory` leaves out the other figures. Use it on a busy machine, which distorts CPU time.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
@@ -19,7 +17,6 @@ import { expectNoRestarts, install, repeatProbe } from "./installation.ts";
 import { type NodeUsage, usageOf } from "./node-usage.ts";
 import { type Product, products } from "./products.ts";
 
-const ONLY_MEMORY = process.argv.includes("--only-memory");
 /** Time for the work of the start to end, and for Herald's idle webhooks to stop. */
 const SETTLE_MS = numberOption("settle-seconds", 50) * 1000;
 /**
@@ -54,7 +51,7 @@ try {
   console.log(`All products work after ${Math.round(performance.now() / 1000)} s`);
   const lastingAt = Date.now() + LASTING_MS;
   await sleep(SETTLE_MS);
-  if (!ONLY_MEMORY) await Promise.all(installations.map(measureEarly));
+  await Promise.all(installations.map(measureEarly));
   await sleep(Math.max(0, lastingAt - Date.now()));
   await Promise.all(installations.map(measureLasting));
   failed = false;
@@ -120,7 +117,7 @@ async function measureLasting({ product, lab }: Installation): Promise<void> {
   await expectNoRestarts(lab);
 
   const print = printerOf(product);
-  if (!ONLY_MEMORY) print(LASTING_CPU, millicoresOf({ first, last, tookMs }));
+  print(LASTING_CPU, millicoresOf({ first, last, tookMs }));
   const memoryGoal = "<= 1.2 x MetalLB's default";
   print(PSS, median(readings.map((each) => sum(each, "pss"))), "MB", memoryGoal);
   print(ANONYMOUS, median(readings.map((each) => sum(each, "anonymous"))), "MB", memoryGoal);
