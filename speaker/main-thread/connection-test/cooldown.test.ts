@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type TesterFixture, withOnePod } from "./testers-fake.ts";
+import { type PortState, type TesterFixture, withOnePod } from "./testers-fake.ts";
 
 /** Makes the only pod unready for a while. */
 async function restartContainer(fixture: TesterFixture): Promise<void> {
@@ -42,6 +42,44 @@ test.each([4_000, 36_000, 45_000])(
     expect(await resultOfLateStart(fixture)).toBe("Connected");
   },
 );
+
+test("the early retry is kept for a new pod that isn't ready yet", async () => {
+  const fixture = withOnePod("closed");
+  await fixture.pass(55_000);
+  fixture.addUnreadyPod();
+  await fixture.pass(15_000);
+  fixture.setPods(1);
+  expect(await resultOfLateStart(fixture)).toBe("Connected");
+});
+
+test.each<[PortState, number]>([
+  ["open", 10_000],
+  ["open", 40_000],
+  ["closed", 40_000],
+])("a rolling update of one pod (%s for %i ms) keeps the limit on SYNs", async (state, ms) => {
+  const fixture = withOnePod(state);
+  await fixture.pass(ms);
+  for (let update = 0; update < 3; update++) {
+    fixture.setPods(2);
+    expect(await resultOfLateStart(fixture)).toBe("Connected");
+    fixture.setPods(1);
+    await fixture.pass(45_000);
+  }
+  expect(fixture.mostSynsWithin(30_000)).toBeLessThanOrEqual(2);
+});
+
+test.each([
+  { pods: 2, ms: 40_000, syns: 8 },
+  { pods: 3, ms: 5_000, syns: 12 },
+])("a Service that grows to $pods pods gets $syns SYNs within $ms ms", async (row) => {
+  const fixture = withOnePod("open");
+  await fixture.pass(5_000);
+  for (let passed = 0; passed < row.ms; passed += 5_000) {
+    fixture.setPods(row.pods);
+    await fixture.pass(5_000);
+  }
+  expect(fixture.mostSynsWithin(1_000)).toBe(row.syns);
+});
 
 test("many ports don't delay the early retry", async () => {
   const fixture = withOnePod("closed");

@@ -109,10 +109,17 @@ export class TestSchedule {
     if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
   }
 
-  /** Schedules an early test after a change of the Service's pods. A cooldown still delays it. */
-  podsChanged(service: string): void {
-    this.#cooldowns.get(service)?.podChanged(this.#options.clock.now());
-    this.serviceChanged(service);
+  /** Tells the Service's cooldown, if it has one, that other pods are ready than before. */
+  readyPodsChanged(service: string): void {
+    const { clock, podCountOf } = this.#options;
+    this.#cooldowns.get(service)?.podsChanged(podCountOf(service), clock.now());
+  }
+
+  /** The number of pods that get the Service's traffic. A pod and its replacement count as one. */
+  podCountOf(service: string): number {
+    const { clock, podCountOf } = this.#options;
+    const count = podCountOf(service);
+    return count === 2 && this.#cooldowns.get(service)?.mayBeRollingUpdate(clock.now()) ? 1 : count;
   }
 
   /** Forgets the Service's tests, including one that still runs, and makes it due soon. */
@@ -123,8 +130,8 @@ export class TestSchedule {
 
   /** The Service's cooldown with its leader. Undefined unless it has one pod and a TCP port. */
   cooldownOf(service: string): Cooldown | undefined {
-    const { podCountOf, tcpPortsOf } = this.#options;
-    if (podCountOf(service) !== 1 || tcpPortsOf(service).length === 0) return undefined;
+    const { tcpPortsOf } = this.#options;
+    if (this.podCountOf(service) !== 1 || tcpPortsOf(service).length === 0) return undefined;
     const leader = this.#cluster.leaderOf(service);
     const known = this.#cooldowns.get(service);
     if (known?.leader !== leader?.node) this.#cooldowns.set(service, new Cooldown(leader?.node));

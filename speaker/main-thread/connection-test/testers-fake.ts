@@ -232,10 +232,20 @@ export class TesterFixture {
     }
   }
 
+  /** Replaces the Service's pods with this many ready ones. */
   setPods(pods: number): void {
     this.pods = pods;
+    this.#addEndpoint({ ready: true });
+  }
+
+  addUnreadyPod(): void {
+    this.#addEndpoint({ ready: false });
+  }
+
+  #addEndpoint(conditions: { ready: boolean }): void {
+    const object = { ...slice, endpoints: [{ addresses: [], conditions }] };
     for (const tester of this.testers) {
-      tester.endpointsChanged({ kind: "updated", object: slice, previous: slice });
+      tester.endpointsChanged({ kind: "updated", object, previous: slice });
     }
   }
 
