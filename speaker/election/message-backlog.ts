@@ -51,7 +51,7 @@ export class MessageBacklog {
 /**
  * A wait that lasts while it has a reason, but at most `MAX_DEFERRAL_MS`. If a pause of the process
  * takes all of that time, the wait starts again, because nothing was read meanwhile. It does so
- * only once, so that it also ends for a speaker that is paused in each iteration.
+ * only once until the reason ends, so that a speaker that is always behind doesn't wait longer.
  */
 class Deferral {
   #since: Instant | undefined;
@@ -63,9 +63,10 @@ class Deferral {
   }
 
   continues(hasReason: boolean, now: Instant): boolean {
-    const restarts = !this.#hasRestarted && now - this.#checkedAt >= MAX_DEFERRAL_MS;
+    const wasPaused = this.isActive && now - this.#checkedAt >= MAX_DEFERRAL_MS;
+    const restarts = wasPaused && !this.#hasRestarted;
     const since = restarts ? now : (this.#since ?? now);
-    this.#hasRestarted = this.isActive && (this.#hasRestarted || restarts);
+    this.#hasRestarted = hasReason && (this.#hasRestarted || restarts);
     this.#checkedAt = now;
     this.#since = hasReason && now - since < MAX_DEFERRAL_MS ? since : undefined;
     return this.isActive;
