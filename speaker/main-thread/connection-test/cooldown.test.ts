@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type PortState, type TesterFixture, withOnePod } from "./testers-fake.ts";
+import { type TesterFixture, withOnePod } from "./testers-fake.ts";
 
 /** Makes the only pod unready for a while. */
 async function restartContainer(fixture: TesterFixture): Promise<void> {
@@ -52,33 +52,33 @@ test("the early retry is kept for a new pod that isn't ready yet", async () => {
   expect(await resultOfLateStart(fixture)).toBe("Connected");
 });
 
-test.each<[PortState, number]>([
-  ["open", 10_000],
-  ["open", 40_000],
-  ["closed", 40_000],
-])("a rolling update of one pod (%s for %i ms) keeps the limit on SYNs", async (state, ms) => {
-  const fixture = withOnePod(state);
-  await fixture.pass(ms);
-  for (let update = 0; update < 3; update++) {
+test.each([
+  ["just before a test", 2_200],
+  ["during a test", 2_600],
+])("a replacement that becomes ready %s doesn't count as a second pod", async (_when, ms) => {
+  const fixture = withOnePod("open");
+  fixture.ports?.set(80, "open");
+  await fixture.pass(40_000);
+  for (let update = 0; update < 2; update++) {
+    fixture.addUnreadyPod();
+    await fixture.pass(ms);
     fixture.setPods(2);
-    expect(await resultOfLateStart(fixture)).toBe("Connected");
+    await fixture.pass(1_000);
     fixture.setPods(1);
-    await fixture.pass(45_000);
+    await fixture.pass(70_000);
   }
-  expect(fixture.mostSynsWithin(30_000)).toBeLessThanOrEqual(2);
+  // Each of the two ports gets one SYN.
+  expect(fixture.mostSynsWithin(30_000)).toBe(2);
 });
 
-test.each([
-  { pods: 2, ms: 40_000, syns: 8 },
-  { pods: 3, ms: 5_000, syns: 12 },
-])("a Service that grows to $pods pods gets $syns SYNs within $ms ms", async (row) => {
+test.each([1, 6])("a second pod that stays is tested soon, with %i changes", async (changes) => {
   const fixture = withOnePod("open");
   await fixture.pass(5_000);
-  for (let passed = 0; passed < row.ms; passed += 5_000) {
-    fixture.setPods(row.pods);
-    await fixture.pass(5_000);
+  for (let change = 0; change < changes; change++) {
+    fixture.setPods(2);
+    await fixture.pass(4_200 / changes);
   }
-  expect(fixture.mostSynsWithin(1_000)).toBe(row.syns);
+  expect(fixture.mostSynsWithin(2_000)).toBe(8);
 });
 
 test("many ports don't delay the early retry", async () => {

@@ -15,11 +15,6 @@ const COOLDOWN_MS = { usual: 30_000, afterSilence: 50_000 } as const;
  * is 5 seconds late would count as broken for a whole cooldown. More delays the good result.
  */
 const EARLY_RETRY_MS = 6_000;
-/**
- * How long a second pod counts as the replacement of the first, because both are ready for a while
- * in a rolling update. More delays the full test of a Service that was scaled up.
- */
-const ROLLING_UPDATE_MS = 30_000;
 
 /** The recent tests of one Service through one leader. Times are milliseconds on one clock. */
 export class Cooldown {
@@ -31,7 +26,6 @@ export class Cooldown {
   #wasSilent = false;
   /** Whether the pod has refused a connection since it last changed or accepted one. */
   #hasRefused = false;
-  #severalPodsSince: number | undefined;
 
   constructor(leader: string | undefined) {
     this.leader = leader;
@@ -43,11 +37,6 @@ export class Cooldown {
     if (this.#wasSilent) return this.#lastTestAt + afterSilence;
     const retryAt = Math.max(this.#earlyRetryAt, this.#secondLastTestAt + usual);
     return Math.min(retryAt, this.#lastTestAt + usual);
-  }
-
-  /** Whether the Service's second pod is so new that it can be the replacement of the first. */
-  mayBeRollingUpdate(now: number): boolean {
-    return now < (this.#severalPodsSince ?? -Infinity) + ROLLING_UPDATE_MS;
   }
 
   /** Starts the cooldown after a test. Returns whether the result is the pod's first refusal. */
@@ -71,8 +60,7 @@ export class Cooldown {
    * Makes the next refusal a first one, because the application may be starting again. If the last
    * refusal can be that of a former pod, the time for an early retry starts now.
    */
-  podsChanged(podCount: number, now: number): void {
-    this.#severalPodsSince = podCount > 1 ? (this.#severalPodsSince ?? now) : undefined;
+  podChanged(now: number): void {
     if (this.#hasRefused || this.#earlyRetryAt !== Infinity) this.allowEarlyRetry(now);
     this.#hasRefused = false;
   }

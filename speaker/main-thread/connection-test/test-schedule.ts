@@ -1,5 +1,5 @@
 /**
- * Decides when each Service is tested. A Service has one deadline. An event can only bring it
+ * Decides when each Service is tested. A Service has one deadline. An event usually brings it
  * forward, and the start of a test sets it to the regular interval. For example, in a small
  * cluster, with two pods that start to listen late (times are rounded):
  *
@@ -68,6 +68,8 @@ export class TestSchedule {
   readonly #deadlines = new Deadlines();
   /** By Service. They outlive the leader's status, which is deleted while no pod is ready. */
   readonly #cooldowns = new Map<string, Cooldown>();
+  /** The Services whose deadline a second pod has postponed. That happens once for a deadline. */
+  readonly #postponed = new Set<string>();
   /** The Services that this speaker is testing now. */
   readonly #running = new Set<string>();
   /** The earliest time at which the rate limit allows the test of another port. */
@@ -109,29 +111,31 @@ export class TestSchedule {
     if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
   }
 
-  /** Tells the Service's cooldown, if it has one, that other pods are ready than before. */
+  /**
+   * Applies a change of the Service's ready pods. In a rolling update of one pod, two are ready for
+   * a moment, and a test would then ignore the cooldown. So a second pod postpones the next test.
+   */
   readyPodsChanged(service: string): void {
     const { clock, podCountOf } = this.#options;
-    this.#cooldowns.get(service)?.podsChanged(podCountOf(service), clock.now());
-  }
-
-  /** The number of pods that get the Service's traffic. A pod and its replacement count as one. */
-  podCountOf(service: string): number {
-    const { clock, podCountOf } = this.#options;
-    const count = podCountOf(service);
-    return count === 2 && this.#cooldowns.get(service)?.mayBeRollingUpdate(clock.now()) ? 1 : count;
+    const cooldown = this.#cooldowns.get(service);
+    cooldown?.podChanged(clock.now());
+    if (cooldown === undefined || podCountOf(service) !== 2 || this.#postponed.has(service)) return;
+    this.#postponed.add(service);
+    this.#deadlines.clear(service);
+    this.serviceChanged(service);
   }
 
   /** Forgets the Service's tests, including one that still runs, and makes it due soon. */
   endCooldown(service: string): void {
     this.#cooldowns.delete(service);
+    this.#postponed.delete(service);
     this.serviceChanged(service);
   }
 
   /** The Service's cooldown with its leader. Undefined unless it has one pod and a TCP port. */
   cooldownOf(service: string): Cooldown | undefined {
-    const { tcpPortsOf } = this.#options;
-    if (this.podCountOf(service) !== 1 || tcpPortsOf(service).length === 0) return undefined;
+    const { podCountOf, tcpPortsOf } = this.#options;
+    if (podCountOf(service) !== 1 || tcpPortsOf(service).length === 0) return undefined;
     const leader = this.#cluster.leaderOf(service);
     const known = this.#cooldowns.get(service);
     if (known?.leader !== leader?.node) this.#cooldowns.set(service, new Cooldown(leader?.node));
@@ -189,6 +193,7 @@ export class TestSchedule {
     for (let started = 0; started < TESTS_PER_BATCH;) {
       const service = this.#deadlines.popDue(now);
       if (service === undefined) break;
+      this.#postponed.delete(service);
       if (this.#cluster.leaderOf(service) === undefined) continue;
       if (this.#running.has(service)) {
         // A change during a running test can invalidate its result, so test again soon.
