@@ -4,7 +4,7 @@ import { PATIENCE_MS } from "./test/patience.ts";
 
 /**
  * The files of each project. A file belongs to the first project that matches it, and the last one
- * matches all files. So every test file runs in exactly one command:
+ * matches all files. So every test file belongs to exactly one command:
  *
  * - `make test` runs `lab-main` and `unit`.
  * - `make test-e2e` runs `situations`, `lab`, `readme`, `kind`, `rights`, and `slow`.

@@ -19,6 +19,18 @@ const PRIVATE_HOST = "api.cluster.invalid";
 const EMPTY_CLUSTER = "Herald isn't installed in this cluster";
 const VALID_TOKEN = idToken({ expiresInSeconds: 3_600 });
 const EXPIRED_TOKEN = idToken({ expiresInSeconds: -3_600 });
+/**
+ * An option for Node.js that blocks the process after it has begun a TLS handshake, so that the
+ * server's answer arrives before the request gets its socket.
+ */
+const STALL_AFTER_CLIENT_HELLO = `--import=data:text/javascript,
+  import tls from "node:tls";
+  const { connect } = tls;
+  tls.connect = (...args) => {
+    const socket = connect(...args);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+    return socket;
+  };`;
 
 const directory = mkdtempSync(join(tmpdir(), "herald-plugin-access-"));
 const plugin = join(directory, "kubectl-herald");
@@ -52,18 +64,30 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-describe("a proxy in the kubeconfig", () => {
-  test.each([
-    { scheme: "http", createProxy: createHttpProxy },
-    { scheme: "socks5", createProxy: createSocksProxy },
-  ])("$scheme: carries the requests, and resolves the name", async ({ scheme, createProxy }) => {
-    const proxyPort = await listen(createProxy());
-    const cluster = {
-      server: `https://${PRIVATE_HOST}:${apiPort}`,
-      "proxy-url": `${scheme}://127.0.0.1:${proxyPort}`,
-    };
-    expect(await runStatus({ token: VALID_TOKEN }, cluster)).toContain(EMPTY_CLUSTER);
+describe.each([
+  { scheme: "http", createProxy: createHttpProxy },
+  { scheme: "socks5", createProxy: createSocksProxy },
+])("a proxy in the kubeconfig: $scheme", ({ scheme, createProxy }) => {
+  const user = { token: VALID_TOKEN };
+  const through = async (proxy: net.Server): Promise<object> => ({
+    server: `https://${PRIVATE_HOST}:${apiPort}`,
+    "proxy-url": `${scheme}://127.0.0.1:${await listen(proxy)}`,
+  });
+
+  test("resolves the name, and carries the requests to a server that answers at once", async () => {
+    const cluster = await through(createProxy());
+    expect(await runStatus(user, cluster, [STALL_AFTER_CLIENT_HELLO])).toContain(EMPTY_CLUSTER);
     expect(proxiedHosts).toContain(PRIVATE_HOST);
+  });
+
+  test("a certificate for another name is rejected", async () => {
+    const cluster = { ...(await through(createProxy())), "tls-server-name": "other.invalid" };
+    expect(await runStatus(user, cluster)).toContain("does not match certificate");
+  });
+
+  test("a proxy that is down gives its error", async () => {
+    const cluster = { "proxy-url": `${scheme}://127.0.0.1:1` };
+    expect(await runStatus(user, cluster)).toContain("ECONNREFUSED");
   });
 });
 
@@ -101,7 +125,7 @@ describe("logins", () => {
 });
 
 /** Runs `kubectl herald status`, and returns its standard error. */
-function runStatus(user: object, cluster: object = {}): Promise<string> {
+function runStatus(user: object, cluster: object = {}, nodeArgs: string[] = []): Promise<string> {
   const defaults = {
     server: `https://127.0.0.1:${apiPort}`,
     "certificate-authority-data": btoa(certificate.certificatePem),
@@ -116,7 +140,7 @@ function runStatus(user: object, cluster: object = {}): Promise<string> {
   };
   writeFileSync(kubeconfig, JSON.stringify(config));
   const PATH = [dirname(kubectl ?? plugin), process.env["PATH"]].join(delimiter);
-  const args = [plugin, "status", "--kubeconfig", kubeconfig];
+  const args = [...nodeArgs, plugin, "status", "--kubeconfig", kubeconfig];
   return new Promise((resolve) => {
     execFile(process.execPath, args, { env: { PATH, HOME: directory } }, (_error, _out, stderr) =>
       resolve(stderr),
