@@ -123,6 +123,20 @@ test.each([
   expect(fixture.result).toBe("Connected");
 });
 
+test.each([
+  { before: ["192.0.2.80"], result: "Connected" },
+  { before: ["10.0.0.80", "2001:db8::80"], result: "Connected" },
+  { before: [], result: "Connected" },
+  { before: ["10.0.0.80"], result: "Silence" },
+])("only other IPs in the status end the cooldown: $before", async ({ before, result }) => {
+  const fixture = withOnePod("filtered");
+  await fixture.pass(10_000);
+  fixture.ports?.set(22, "open");
+  fixture.changeIps(before, ["10.0.0.80"]);
+  await fixture.pass(4_000);
+  expect(fixture.result).toBe(result);
+});
+
 test("a new leader ends the cooldown", async () => {
   const fixture = withOnePod("closed");
   await fixture.pass(10_000);

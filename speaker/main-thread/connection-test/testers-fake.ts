@@ -260,6 +260,18 @@ export class TesterFixture {
     }
   }
 
+  /** Tells the testers that the IPs in the Service's status have changed. */
+  changeIps(before: string[], after: string[]): void {
+    const serviceWith = (ips: string[]): Service =>
+      stripServiceForSpeaker({
+        metadata: { namespace: "default", name: "web" },
+        spec: { type: "LoadBalancer" },
+        status: { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } },
+      });
+    const [previous, object] = [serviceWith(before), serviceWith(after)];
+    for (const tester of this.testers) tester.serviceChanged({ kind: "updated", object, previous });
+  }
+
   annotate(isOn: boolean): void {
     const serviceWith = (value: boolean): Service => {
       const annotations = { "metallb.io/connection-test": String(value) };
