@@ -38,10 +38,12 @@ export function clusterNetworkOf(
   const network = ofServices ?? ofPods;
   if (network === undefined) return undefined;
   const purpose = network === ofServices ? "cluster IPs" : "pods";
+  const setting = network === ofServices ? "Service CIDR" : "pod CIDR";
+  // The webhook truncates a warning after 256 characters, so both texts are short.
   return {
     message: `The pool contains addresses of ${network}, which the cluster uses for ${purpose}.`,
     nextStep:
-      "Add a pool with free addresses from the network of your nodes, and move the Services to " +
-      "it before you remove this range.",
+      "Move the Services to a new pool of free LAN addresses, then remove this range. " +
+      `If this CIDR covers your LAN, you need another ${setting} instead.`,
   };
 }
