@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
-import type { AddressInfo, Server, Socket } from "node:net";
+import { type AddressInfo, createServer, type Server, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { issueCertificate } from "../../server/certificates.ts";
 import type { Connection } from "./connection.ts";
 import { dial } from "./dial.ts";
@@ -48,6 +48,19 @@ test.each(["abort", "close"])("%s ends a TLS handshake through a proxy", async (
   else connection.close();
   await expect(response).rejects.toThrow(/aborted|hang up/);
   await expect.poll(() => tunnel.readableEnded).toBe(true);
+});
+
+test("the connection to a silent proxy ends after a timeout", async () => {
+  const { setTimeout } = Socket.prototype;
+  const shortened = vi.spyOn(Socket.prototype, "setTimeout");
+  onTestFinished(() => shortened.mockRestore());
+  shortened.mockImplementation(function (this: Socket, ms) {
+    return setTimeout.call(this, Math.min(ms, 1));
+  });
+  const proxy = createServer((client) => client.resume());
+  const proxyUrl = `http://127.0.0.1:${await listen(proxy)}`;
+  const connection = await connect({ server: "https://127.0.0.1", proxyUrl });
+  await expect(connection.send(GET)).rejects.toThrow("Proxy timeout");
 });
 
 /** Dials a server without HTTP/2, and resolves as soon as both sides have ended the handshake. */
