@@ -70,6 +70,7 @@ const STAND_INS = {
   "scripts/setup": SUCCEEDS,
   "scripts/image": SUCCEEDS,
   "scripts/package": SUCCEEDS,
+  "scripts/with-node": SUCCEEDS,
   "scripts/with-docker": '#!/bin/sh\nexec "$@"\n',
   "scripts/on-clean-debian": '#!/bin/sh\nexec sh -c "$3"\n',
   "scripts/build.ts": "",
