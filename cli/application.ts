@@ -178,8 +178,8 @@ function withTypedFlags(words: readonly string[], context: CliContext): CliConte
   return {
     ...context,
     kubectl: (_flags, args) => context.kubectl(flags, args),
-    connect() {
-      const connection = context.connect(flags);
+    async connect() {
+      const connection = await context.connect(flags);
       const namespace = flagValueOf(words, "-n", "--namespace") ?? connection.namespace;
       return { ...connection, namespace };
     },

@@ -36,6 +36,10 @@ export interface FakeOptions {
 }
 
 const STEP_MS = 100;
+const SERVER = "https://192.0.2.1:6443";
+
+/** The line with which a command names the fake cluster on standard error. */
+export const NAMES_CLUSTER = `Using the context "test", with the server ${SERVER}\n`;
 
 /**
  * Runs `kubectl herald` with the arguments in `words`, against a healthy fake cluster in which the
@@ -83,7 +87,7 @@ export async function herald(
   const context: CliContext = {
     process: program,
     clock,
-    connect: () => ({ client, cluster: "test", namespace: "default" }),
+    connect: async () => ({ client, cluster: "test", server: SERVER, namespace: "default" }),
     prompt,
     progress: (text) => options.progress?.push(text),
     catchInterrupt: (work) => work(options.interrupt ?? new AbortController().signal),

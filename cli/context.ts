@@ -10,6 +10,8 @@ export interface Connection {
   readonly namespace: string;
   /** The name of the kubeconfig's context, which serves as the cluster's name. */
   readonly cluster: string;
+  /** The URL of the API server. */
+  readonly server: string;
 }
 
 /** The values of the flags --kubeconfig and --context, which choose the cluster. */
@@ -35,11 +37,11 @@ export interface CliContext extends CommandContext {
   readonly process: StricliProcess & { readonly stdout: Stream; readonly stderr: Stream };
   readonly clock: Clock;
   /**
-   * Loads the kubeconfig, and creates a client for its cluster.
+   * Loads the kubeconfig, logs in, and creates a client for its cluster.
    *
-   * @throws Error when the kubeconfig can't be used
+   * @throws CliError when the kubeconfig can't be used
    */
-  readonly connect: (flags: ConnectionFlags) => Connection;
+  readonly connect: (flags: ConnectionFlags) => Promise<Connection>;
   /**
    * Runs kubectl, and returns its output.
    *

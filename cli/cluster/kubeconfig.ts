@@ -1,63 +1,205 @@
-/** Loads the user's kubeconfig, so that proxies and OIDC logins work as they do with kubectl. */
-import type { Authenticator } from "@kubernetes/client-node/dist/auth.js";
-import type { KubeConfig } from "@kubernetes/client-node/dist/config.js";
-import { OpenIDConnectAuth } from "@kubernetes/client-node/dist/oidc_auth.js";
-import { loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
+/**
+ * Finds the context, the cluster, and the user that kubectl would use. The rules are those of
+ * https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/, and
+ * test/dist/plugin-kubeconfig.test.ts compares the result with kubectl's.
+ */
+import { readFileSync } from "node:fs";
+import { delimiter, dirname, join, resolve } from "node:path";
+import { findHomeDir } from "@kubernetes/client-node/dist/config.js";
+import { loadAll } from "js-yaml";
+import * as v from "valibot";
+import { messageOf } from "../../lib/error-message.ts";
+import { environment } from "../../lib/runtime/process.ts";
 import type { CliContext, ConnectionFlags } from "../context.ts";
 
-type Tools = Pick<CliContext, "clock" | "kubectl">;
+/** The most bytes of JSON that kubectl may print for one file. A cluster takes about 6 KB. */
+const MAX_JSON_BYTES = 64 * 1024 * 1024;
+
+// As in kubectl, a field that is missing or null counts as empty, and unknown fields are ignored.
+const text = v.nullish(v.string(), "");
+const flag = v.nullish(v.boolean(), false);
+const list = <T extends v.GenericSchema>(
+  item: T,
+): v.NullishSchema<v.ArraySchema<T, undefined>, []> => v.nullish(v.array(item), []);
+
+const CLUSTER = v.object({
+  server: text,
+  "tls-server-name": text,
+  "insecure-skip-tls-verify": flag,
+  "certificate-authority": text,
+  "certificate-authority-data": text,
+  "proxy-url": text,
+  extensions: list(v.object({ name: text, extension: v.optional(v.unknown()) })),
+});
+
+const EXEC = v.object({
+  apiVersion: text,
+  command: text,
+  args: list(v.string()),
+  env: list(v.object({ name: text, value: text })),
+  installHint: text,
+  provideClusterInfo: flag,
+  interactiveMode: text,
+});
+
+const USER = v.object({
+  "client-certificate": text,
+  "client-certificate-data": text,
+  "client-key": text,
+  "client-key-data": text,
+  token: text,
+  tokenFile: text,
+  username: text,
+  password: text,
+  as: text,
+  "as-uid": text,
+  "as-groups": list(v.string()),
+  "as-user-extra": v.nullish(v.record(v.string(), v.unknown()), {}),
+  "auth-provider": v.nullish(
+    v.object({ name: text, config: v.nullish(v.object({ "id-token": text }), {}) }),
+  ),
+  exec: v.nullish(EXEC),
+});
+
+const CONTEXT = v.object({ cluster: text, user: text, namespace: text });
+
+/** The format of a kubeconfig file: tools/clientcmd/api/v1/types.go in client-go. */
+const KUBECONFIG = v.object({
+  "current-context": text,
+  contexts: list(v.object({ name: text, context: v.nullish(CONTEXT, {}) })),
+  clusters: list(v.object({ name: text, cluster: v.nullish(CLUSTER, {}) })),
+  users: list(v.object({ name: text, user: v.nullish(USER, {}) })),
+});
+
+type Kubeconfig = v.InferOutput<typeof KUBECONFIG>;
+
+/** Where an entry is. Relative paths in the entry start at the directory of its file. */
+export interface Origin {
+  readonly name: string;
+  readonly directory: string;
+}
+
+/** A cluster of a kubeconfig. Each field that the file doesn't set is empty. */
+export type ClusterEntry = v.InferOutput<typeof CLUSTER> & Origin;
+/** A user of a kubeconfig. Each field that the file doesn't set is empty. */
+export type UserEntry = v.InferOutput<typeof USER> & Origin;
+/** The credential plugin of a user. */
+export type ExecConfig = v.InferOutput<typeof EXEC>;
+
+/** A context of a kubeconfig, with the entries that it names. */
+export interface ContextEntry {
+  readonly name: string;
+  /** Empty if the context has no namespace. */
+  readonly namespace: string;
+  readonly cluster: ClusterEntry;
+  /** Undefined if no file has the user, whom a server without TLS doesn't need. */
+  readonly user: UserEntry | undefined;
+  readonly userName: string;
+}
 
 /**
- * The name that replaces the auth provider `oidc` in the loaded kubeconfig, but not in its file.
- * Under the original name, the library @kubernetes/client-node would use its own authenticator
- * instead of `oidcAuthenticator`.
- */
-const OIDC_PROVIDER = "oidc-through-kubectl";
-
-/**
- * Loads the kubeconfig and the context that the flags name, or else those that kubectl would use.
+ * Reads the kubeconfig files, and returns the context of --context, or else the current one.
+ * Undefined if there is neither.
  *
- * @throws Error when a file is unreadable, or doesn't contain the context
+ * @throws Error with a sentence if a file can't be read, or no file has the context or its cluster
  */
-export function loadUserKubeConfig(flags: ConnectionFlags, tools: Tools): KubeConfig {
-  const kubeConfig = load(flags);
-  // kubectl lets a SOCKS5 proxy resolve the server's name. client-node does so only for socks5h.
-  kubeConfig.clusters = kubeConfig.clusters.map((cluster) =>
-    cluster.proxyUrl === undefined
-      ? cluster
-      : { ...cluster, proxyUrl: cluster.proxyUrl.replace(/^socks5:/, "socks5h:") },
-  );
-  kubeConfig.users = kubeConfig.users.map((user) =>
-    user.authProvider?.name === "oidc" ? { ...user, authProvider: { name: OIDC_PROVIDER } } : user,
-  );
-  kubeConfig.addAuthenticator(oidcAuthenticator(flags, tools));
-  return kubeConfig;
+export async function readContext(
+  flags: ConnectionFlags,
+  kubectl: CliContext["kubectl"],
+): Promise<ContextEntry | undefined> {
+  const files = new Map<string, Kubeconfig>();
+  for (const path of pathsOf(flags)) {
+    const content = readKubeconfig(path, { isRequired: path === flags.kubeconfig });
+    files.set(path, await parseFile(path, content, kubectl));
+  }
+  const current = [...files.values()].map((file) => file["current-context"]);
+  const name = flags.context || current.find((each) => each !== "");
+  if (name === undefined) return undefined;
+
+  const context = findEntry(files, (file) => file.contexts, name)?.context;
+  if (context === undefined) {
+    throw new Error(
+      `It has no context "${name}". To list the contexts, run 'kubectl config get-contexts'.`,
+    );
+  }
+  const cluster = findEntry(files, (file) => file.clusters, context.cluster);
+  if (cluster === undefined) {
+    throw new Error(
+      `It has no cluster "${context.cluster}". Correct the cluster of the context "${name}".`,
+    );
+  }
+  const user = findEntry(files, (file) => file.users, context.user);
+  return {
+    name,
+    namespace: context.namespace,
+    cluster: { ...cluster.cluster, name: cluster.name, directory: cluster.directory },
+    user: user && { ...user.user, name: user.name, directory: user.directory },
+    userName: context.user,
+  };
 }
 
-function load({ kubeconfig, context }: ConnectionFlags): KubeConfig {
-  return loadKubeConfig({ file: kubeconfig, context });
+/** The files that kubectl reads, whether they exist or not. */
+export function pathsOf({ kubeconfig }: ConnectionFlags): string[] {
+  if (kubeconfig) return [kubeconfig];
+  const listed = environment()["KUBECONFIG"];
+  if (!listed) return [join(findHomeDir() ?? "", ".kube", "config")];
+  return [...new Set(listed.split(delimiter))].filter((path) => path !== "");
+}
+
+/** The first file that has an entry of this name provides all of it, even if it's incomplete. */
+function findEntry<Entry extends { readonly name: string }>(
+  files: ReadonlyMap<string, Kubeconfig>,
+  entriesOf: (file: Kubeconfig) => readonly Entry[],
+  name: string,
+): (Entry & Origin) | undefined {
+  for (const [path, file] of files) {
+    const [entry, second] = entriesOf(file).filter((each) => each.name === name);
+    if (second !== undefined) {
+      throw new Error(`A list in ${path} has two entries named "${name}". Rename one.`);
+    }
+    if (entry !== undefined) return { ...entry, directory: resolve(dirname(path)) };
+  }
+  return undefined;
+}
+
+function readKubeconfig(path: string, { isRequired }: { readonly isRequired: boolean }): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    if (!isRequired && (error as NodeJS.ErrnoException).code === "ENOENT") return "";
+    throw new Error(`Can't read ${path}: ${messageOf(error)}.`, { cause: error });
+  }
 }
 
 /**
- * Lets kubectl renew an expired ID token, because client-node 2.0.2 throws when it tries to renew
- * one. client-node also wouldn't save a rotated refresh token in the kubeconfig, which would log
- * the user out of kubectl.
+ * kubectl's YAML parser accepts more than ours, such as duplicate keys, `yes` for true, and UTF-16.
+ * So kubectl converts each file that ours refuses to JSON.
  */
-function oidcAuthenticator(flags: ConnectionFlags, { clock, kubectl }: Tools): Authenticator {
-  return {
-    isAuthProvider: (user) => user.authProvider?.name === OIDC_PROVIDER,
-    async applyAuthentication({ name }, request) {
-      const readIdToken = (): string =>
-        load(flags).getUser(name)?.authProvider?.config?.["id-token"] ?? "";
-      const expiresMs = OpenIDConnectAuth.expirationFromToken(readIdToken()) * 1000;
-      if (expiresMs <= clock.wallMs()) {
-        // Any request will do, because kubectl renews the token before it sends one.
-        await kubectl(flags, ["get", "--raw", "/version"]).catch((error: Error) => {
-          const message = `kubectl can't renew your OIDC token (${error.message}). Log in again`;
-          throw new Error(message, { cause: error });
-        });
-      }
-      request.headers = { ...request.headers, Authorization: `Bearer ${readIdToken()}` };
-    },
-  };
+async function parseFile(
+  path: string,
+  content: string,
+  kubectl: CliContext["kubectl"],
+): Promise<Kubeconfig> {
+  try {
+    return parse(content);
+  } catch (error) {
+    // After its first line, a YAML error quotes the lines around the mistake, such as a token.
+    const [mistake] = messageOf(error).split("\n");
+    const args = ["config", "view", "--raw", "--output=json"];
+    return kubectl({ kubeconfig: path }, args, { maxOutput: MAX_JSON_BYTES }).then(parse, () => {
+      throw new Error(`Correct ${path}: ${mistake}.`, { cause: error });
+    });
+  }
+}
+
+function parse(content: string): Kubeconfig {
+  const [document] = loadAll(content);
+  // Our parser takes a merge key for an unknown field, so the merged fields would be lost.
+  if (JSON.stringify(document ?? {}).includes('"<<":')) {
+    throw new Error("a merge key (<<) works only with kubectl in your PATH");
+  }
+  const { success, output, issues } = v.safeParse(KUBECONFIG, document ?? {});
+  if (success) return output;
+  // The issue's own message would quote the value, which can be a secret.
+  throw new Error(`${v.getDotPath(issues[0]) ?? "its content"} has the wrong type`);
 }

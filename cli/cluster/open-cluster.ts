@@ -42,7 +42,7 @@ export interface Cluster extends Connection {
  * @throws KubeError if a request to the API server fails
  */
 export async function openCluster(context: CliContext, flags: Cluster["flags"]): Promise<Cluster> {
-  const connection = context.connect(flags);
+  const connection = await context.connect(flags);
   const snapshot = await withProgress(context, "Reading the cluster", () =>
     readSnapshot({
       client: connection.client,

@@ -34,7 +34,7 @@ export const contextNames = completer(async ({ kubectl }) => {
  * a prefix such as "svc/", the proposed names have it too.
  */
 export const serviceNames = completer(async ({ connect }, partial) => {
-  const { client, namespace } = connect({});
+  const { client, namespace } = await connect({});
   const { items } = await client.list(services, { namespace });
   const prefix = /^(svc|services?)\//.exec(partial)?.[0] ?? "";
   return items.filter(isLoadBalancer).map(({ metadata }) => prefix + metadata.name);
@@ -46,7 +46,8 @@ function isLoadBalancer({ spec }: Service): boolean {
 
 function namesOf(type: ResourceType<KubeObject>): Completer {
   return completer(async ({ connect }) => {
-    const { items } = await connect({}).client.list(type);
+    const { client } = await connect({});
+    const { items } = await client.list(type);
     return items.map(({ metadata }) => metadata.name);
   });
 }

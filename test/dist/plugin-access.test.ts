@@ -85,10 +85,25 @@ describe.each([
     expect(await runStatus(user, cluster)).toContain("does not match certificate");
   });
 
+  test("tls-server-name can be an IP address", async () => {
+    const cluster = { ...(await through(createProxy())), "tls-server-name": "127.0.0.1" };
+    expect(await runStatus(user, cluster, ["--throw-deprecation"])).toContain(EMPTY_CLUSTER);
+  });
+
   test("a proxy that is down gives its error", async () => {
     const cluster = { "proxy-url": `${scheme}://127.0.0.1:1` };
     expect(await runStatus(user, cluster)).toContain("ECONNREFUSED");
   });
+});
+
+test("an HTTP proxy gets an IPv6 address with its brackets", async () => {
+  const cluster = {
+    server: "https://[2001:db8::1]:6443",
+    "tls-server-name": PRIVATE_HOST,
+    "proxy-url": `http://127.0.0.1:${await listen(createHttpProxy())}`,
+  };
+  expect(await runStatus({ token: VALID_TOKEN }, cluster)).toContain(EMPTY_CLUSTER);
+  expect(proxiedHosts).toContain("[2001:db8::1]");
 });
 
 describe("logins", () => {

@@ -118,7 +118,7 @@ function contextOf(reader: KubeClient, output: string[] = []): CliContext {
   return {
     process: { stdout: { write: (text) => output.push(text) }, stderr: process.stderr, env: {} },
     clock,
-    connect: () => ({ client: reader, cluster: "lab", namespace: "default" }),
+    connect: async () => ({ client: reader, cluster: "lab", server: "lab", namespace: "default" }),
     progress: () => undefined,
     kubectl: unused,
     saveArchive: unused,

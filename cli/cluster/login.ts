@@ -1,0 +1,169 @@
+/** The two kinds of login that a kubeconfig can have: a credential plugin, and OIDC. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { basename, resolve } from "node:path";
+import { text } from "node:stream/consumers";
+import { OpenIDConnectAuth } from "@kubernetes/client-node/dist/oidc_auth.js";
+import { load } from "js-yaml";
+import * as v from "valibot";
+import { messageOf } from "../../lib/error-message.ts";
+import { environment } from "../../lib/runtime/process.ts";
+import type { CliContext, ConnectionFlags } from "../context.ts";
+import { type ContextEntry, type ExecConfig, readContext, type UserEntry } from "./kubeconfig.ts";
+
+/**
+ * The time that a credential plugin gets without a terminal, where nobody can press Ctrl+C. It must
+ * be enough to enter a device code in a browser, for which kubelogin waits as long.
+ */
+const UNATTENDED_TIMEOUT_MS = 180_000;
+
+/** What a login needs from outside. */
+export interface LoginTools extends Pick<CliContext, "clock" | "kubectl" | "progress"> {
+  /** Whether the user can answer a question on standard input. */
+  readonly hasTerminal: boolean;
+}
+
+/** What proves to the API server who the user is. */
+export interface Identity {
+  readonly token?: string | undefined;
+  /** "username:password". */
+  readonly auth?: string | undefined;
+  /** A client certificate in PEM. */
+  readonly cert?: string | undefined;
+  /** The private key of the certificate, in PEM. */
+  readonly key?: string | undefined;
+}
+
+/** A credential plugin, and the user whom it logs in. */
+export interface ExecOptions {
+  readonly exec: ExecConfig;
+  readonly user: UserEntry;
+  /** Returns `spec.cluster` of the ExecCredential that the credential plugin gets. */
+  readonly clusterInfo: () => object;
+}
+
+const EXEC_CREDENTIAL = v.object({
+  status: v.object({
+    token: v.nullish(v.string(), ""),
+    clientCertificateData: v.nullish(v.string(), ""),
+    clientKeyData: v.nullish(v.string(), ""),
+    expirationTimestamp: v.nullish(v.string()),
+  }),
+});
+
+/**
+ * Returns a function that runs a credential plugin, unless its last result is still valid, as
+ * plugin/pkg/client/auth/exec/exec.go in client-go does. The library @kubernetes/client-node can
+ * run one too, but hides what it prints or asks.
+ */
+export function execLogin(options: ExecOptions, tools: LoginTools): () => Promise<Identity> {
+  let last: { readonly identity: Identity; readonly expiresMs: number } | undefined;
+  return async () => {
+    if (last !== undefined && tools.clock.wallMs() < last.expiresMs) return last.identity;
+    try {
+      last = parseCredential(await runExec(options, tools));
+      return last.identity;
+    } catch (error) {
+      const { exec, user } = options;
+      const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
+      const advice = (isMissing && exec.installHint) || "Check it with 'kubectl get nodes'.";
+      throw new Error(
+        `The exec command "${exec.command}" didn't log in the user "${user.name}": ` +
+          `${isMissing ? "it isn't installed" : messageOf(error)}. ` +
+          advice.replaceAll(/\s+/g, " "),
+        { cause: error },
+      );
+    }
+  };
+}
+
+async function runExec(
+  { exec, user, clusterInfo }: ExecOptions,
+  { hasTerminal, progress }: LoginTools,
+): Promise<string> {
+  const { apiVersion, command, args, interactiveMode } = exec;
+  if (interactiveMode === "Always" && !hasTerminal) {
+    throw new Error("its interactiveMode is Always, but standard input isn't a terminal");
+  }
+  const interactive = hasTerminal && interactiveMode !== "Never";
+  const spec = { cluster: exec.provideClusterInfo ? clusterInfo() : undefined, interactive };
+  const env = {
+    ...environment(),
+    ...Object.fromEntries(exec.env.map(({ name, value }) => [name, value])),
+    KUBERNETES_EXEC_INFO: JSON.stringify({ kind: "ExecCredential", apiVersion, spec }),
+  };
+  // A spinner would overwrite what the credential plugin prints.
+  progress(undefined);
+  const path = basename(command) === command ? command : resolve(user.directory, command);
+  const signal = hasTerminal ? undefined : AbortSignal.timeout(UNATTENDED_TIMEOUT_MS);
+  const child = spawn(path, args, {
+    env,
+    stdio: [interactive ? "inherit" : "ignore", "pipe", "inherit"],
+    signal,
+    killSignal: "SIGKILL",
+  });
+  try {
+    const [[code], output] = await Promise.all([once(child, "close"), text(child.stdout)]);
+    if (code !== 0) throw new Error(`it ended with ${child.signalCode ?? `exit code ${code}`}`);
+    return output;
+  } catch (error) {
+    if (signal?.aborted !== true) throw error;
+    throw new Error(`it took over ${UNATTENDED_TIMEOUT_MS / 1000} s`, { cause: error });
+  } finally {
+    // A child of the credential plugin can keep the pipe open.
+    child.stdout.destroy();
+  }
+}
+
+function parseCredential(output: string): { identity: Identity; expiresMs: number } {
+  try {
+    // kubectl accepts YAML too.
+    const { status } = v.parse(EXEC_CREDENTIAL, load(output, { json: true }));
+    const { token, clientCertificateData: cert, clientKeyData: key, expirationTimestamp } = status;
+    if (token + cert === "" || (cert === "") !== (key === "")) throw new Error("it's incomplete");
+    return {
+      identity: cert === "" ? { token } : { token, cert, key },
+      expiresMs: expirationTimestamp ? Date.parse(expirationTimestamp) : Infinity,
+    };
+  } catch (error) {
+    // The parser's own message would quote the output, which can have a secret.
+    throw new Error("it printed no ExecCredential with a token or a certificate", { cause: error });
+  }
+}
+
+/**
+ * Returns a function that provides the ID token of the auth provider `oidc`. kubectl renews an
+ * expired one, because client-node 2.0.2 throws when it tries. client-node also wouldn't save a
+ * rotated refresh token in the kubeconfig, which would log the user out of kubectl.
+ */
+export function oidcLogin(
+  context: ContextEntry,
+  { kubeconfig }: ConnectionFlags,
+  { clock, kubectl }: LoginTools,
+): () => Promise<string> {
+  // Name the context, because the user can choose another current one while a watch runs.
+  const flags = { kubeconfig, context: context.name };
+  let token = idTokenOf(context);
+  const isValid = (): boolean =>
+    OpenIDConnectAuth.expirationFromToken(token) * 1000 > clock.wallMs();
+  return async () => {
+    try {
+      if (isValid()) return token;
+      // Any request will do, because kubectl renews the token before it sends one.
+      await kubectl(flags, ["get", "--raw", "/version"]);
+      const renewed = await readContext(flags, kubectl);
+      if (renewed?.cluster.server !== context.cluster.server) {
+        throw new Error("the context has another server now");
+      }
+      token = idTokenOf(renewed);
+      return token;
+    } catch (error) {
+      const message = `kubectl can't renew your OIDC id-token (${messageOf(error)}). Log in again.`;
+      throw new Error(message, { cause: error });
+    }
+  };
+}
+
+function idTokenOf({ user }: ContextEntry): string {
+  return user?.["auth-provider"]?.config["id-token"] ?? "";
+}
