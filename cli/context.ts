@@ -63,8 +63,8 @@ export interface CliContext extends CommandContext {
   /** Shows a spinner with this text if standard error is a terminal. Undefined removes it. */
   readonly progress: (text: string | undefined) => void;
   /**
-   * While `work` runs, Ctrl+C and SIGTERM abort `signal` instead of ending the process, so that
-   * `work` can undo its changes. A second signal ends the process.
+   * While `work` runs, whatever would end the process aborts `signal` instead, so that `work` can
+   * undo its changes: Ctrl+C, SIGTERM, or a terminal that closes. A second Ctrl+C ends the process.
    */
   readonly catchInterrupt: <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
   /** The files of the live page. Undefined if the plugin runs from its sources, not as a bundle. */
