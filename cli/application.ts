@@ -187,7 +187,9 @@ function withTypedFlags(words: readonly string[], context: CliContext): CliConte
 }
 
 function describeFailure(error: unknown): Block[] {
-  if (error instanceof CliError) return [paragraph(error.message)];
+  if (error instanceof CliError) {
+    return [paragraph(error.message), ...error.commands.map((text) => command(text, "  "))];
+  }
   if (error instanceof KubeError) return [paragraph(adviceFor(error))];
   const message = String(error);
   const frames = error instanceof Error ? (error.stack ?? "").replace(message, "").trim() : "";

@@ -83,4 +83,12 @@ export const COULD_NOT_FIND_OUT = 2;
  * An error that the user can do something about. The plugin prints only its message, without a
  * stack trace.
  */
-export class CliError extends Error {}
+export class CliError extends Error {
+  /** Shell commands that the plugin prints below the message. */
+  readonly commands: readonly string[];
+
+  constructor(message: string, options?: ErrorOptions & { readonly commands?: readonly string[] }) {
+    super(message, options);
+    this.commands = options?.commands ?? [];
+  }
+}

@@ -7,7 +7,7 @@ import { SNAPSHOT_SOURCES } from "../lib/diagnosis/cluster/snapshot.ts";
 import { type KubeClient, KubeError } from "../lib/kube/client.ts";
 import { FakeKubeClient } from "../lib/kube/fake/client-fake.ts";
 import { type KubeObject, type ResourceType, serviceL2Statuses } from "../lib/kube/objects.ts";
-import { herald } from "./command-fake.ts";
+import { herald, NAMES_CLUSTER } from "./command-fake.ts";
 
 const GUIDE = join(import.meta.dirname, "../docs/guides/use-the-kubectl-plugin.md");
 const OWN = "metallb-system";
@@ -81,7 +81,8 @@ test.each([
   ["version", "Plugin"],
 ])("%s works", async (words, expected) => {
   const result = await herald(words, {}, { client: restricted(""), kubectl: () => "{}" });
-  expect(result).toMatchObject({ code: 0, err: "", out: expect.stringContaining(expected) });
+  const err = words.startsWith("rebalance") ? NAMES_CLUSTER : "";
+  expect(result).toMatchObject({ code: 0, err, out: expect.stringContaining(expected) });
 });
 
 test.each([

@@ -11,13 +11,18 @@ export type ShellCommand = string & { readonly [isSafe]: true };
 type Word = string | number;
 
 /** A word that no shell changes. */
-const PLAIN = /^\w[\w=:,./-]*$/;
+const PLAIN = /^[\w/][\w=:,./-]*$/;
 /**
  * Matches the characters that quotes don't make harmless: a program takes a leading dash for an
  * option, a terminal acts on control characters, and shells disagree about quotes and backslashes.
  * No valid name has any.
  */
 const UNSAFE = /^-|\\.?|'|[^ -~]/g;
+/**
+ * Matches what single quotes don't keep as it is in every shell: a quote of any kind, a character
+ * that a terminal hides or acts on, and a backslash that fish takes for an escape.
+ */
+const UNQUOTABLE = /['\u2018-\u201b\p{C}\p{Zl}\p{Zp}]|\\(\\|$)/u;
 
 /**
  * A template tag that makes each value one word, and a list one word for each entry. Put no quotes
@@ -32,6 +37,15 @@ export function shell(
     return part.replaceAll(/\n */g, " ") + words.join(" ");
   });
   return parts.join("") as ShellCommand;
+}
+
+/**
+ * Quotes the user's own value of a flag, such as a path, without changing it. Undefined if that
+ * isn't possible.
+ */
+export function quotedExactly(text: string): string | undefined {
+  if (UNQUOTABLE.test(text)) return undefined;
+  return PLAIN.test(text) ? text : `'${text}'`;
 }
 
 function quoted(word: Word): string {

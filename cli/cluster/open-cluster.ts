@@ -55,6 +55,14 @@ export async function openCluster(context: CliContext, flags: Cluster["flags"]):
   return { ...connection, context, flags, namespace, view: viewOf(snapshot) };
 }
 
+/**
+ * Says on standard error which cluster this is. The name alone isn't enough, because the context of
+ * every k3s cluster is called "default".
+ */
+export function nameCluster({ context, cluster, server }: Cluster): void {
+  note(context, `Using the context "${cluster}", with the server ${server}`);
+}
+
 /** Reads the current state of the cluster. */
 export async function readAgain({ client, context, view }: Cluster): Promise<ClusterView> {
   const { namespace } = view.snapshot;

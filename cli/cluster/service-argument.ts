@@ -1,5 +1,6 @@
 /** Which Services the user means: by an argument, or by the flags -n, -A, and -l. */
 import type { TypedPositionalParameter } from "@stricli/core";
+import { isAbout } from "../../lib/diagnosis/problem.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { explainUnmanagedService } from "../../lib/diagnosis/view/unmanaged-service.ts";
@@ -8,6 +9,7 @@ import { keyOf, services } from "../../lib/kube/objects.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";
+import { commandFor } from "../output/cluster-commands.ts";
 import type { Cluster } from "./open-cluster.ts";
 
 /** The positional argument that names a Service. Like kubectl, it accepts the prefix "svc/". */
@@ -33,7 +35,11 @@ export function findServices(argument: string, { flags, namespace, view }: Clust
   if (flags.allNamespaces && namesakes.length > 0) return namesakes;
   if (found.length > 0) return found;
   if (namesakes.length === 0 || exists(key, view)) {
-    throw new CliError(explainUnmanagedService(key, view, reportOf(view).problems));
+    const problems = reportOf(view).problems.filter((problem) => isAbout(key, problem));
+    const commands = problems.flatMap(
+      ({ command }) => (command && commandFor(flags, command)) ?? [],
+    );
+    throw new CliError(explainUnmanagedService(key, view, problems), { commands });
   }
   const flagsToTry = namesakes.map((each) => `-n ${each.split("/", 1).join()}`);
   throw new CliError(

@@ -23,7 +23,7 @@ interface BundleFlags extends ClusterFlags {
 
 /** The command `bundle`, which writes Herald's objects, events, and logs into a .tar.gz file. */
 export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
-  async func({ output, filename, ...flags }) {
+  async func({ filename, ...flags }) {
     const {
       client,
       view: { snapshot: read },
@@ -64,7 +64,7 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
       new Map([...files].map(([path, text]) => [`${name}/${path}`, text])),
     );
     const contents = [...files].map(([path, text]) => ({ path, bytes: Buffer.byteLength(text) }));
-    print(this, output, {
+    print(this, flags, {
       data: { file, contents, unread },
       blocks: sections(describe(file, contents), describeUnread(unread)),
     });

@@ -3,7 +3,7 @@ import { endpoints, l2Status, service } from "../../lib/diagnosis/cluster/snapsh
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";
-import { herald } from "../command-fake.ts";
+import { herald, NAMES_CLUSTER } from "../command-fake.ts";
 
 const PREFERRED = "metallb.io/preferred-node";
 
@@ -31,7 +31,8 @@ describe("kubectl herald move", () => {
       { answer: "y", meanwhile: speakers() },
     );
     expect(err).toBe(
-      "This moves 10.0.0.1 of default/web from node1 to node2.\n" +
+      NAMES_CLUSTER +
+        "This moves 10.0.0.1 of default/web from node1 to node2.\n" +
         "New connections continue to work. Established connections may break.\nMove? [y/N] ",
     );
     expect(out).toMatch(/^Moved 10.0.0.1 from node1 to node2 in 0\.\d s\.\n$/);

@@ -8,13 +8,14 @@ import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { handOver, isConfirmed } from "../cluster/hand-over.ts";
-import { type Cluster, openCluster } from "../cluster/open-cluster.ts";
+import { type Cluster, nameCluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, serviceArgument } from "../cluster/service-argument.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../input/cluster-flags.ts";
 import { toggle } from "../input/flags.ts";
 import { nodeArgument } from "../input/node-argument.ts";
 import { command, paragraph } from "../output/blocks.ts";
+import { commandFor } from "../output/cluster-commands.ts";
 import { print, withProgress } from "../output/print.ts";
 
 interface MoveFlags extends ClusterFlags {
@@ -29,13 +30,15 @@ interface MoveFlags extends ClusterFlags {
 export const moveCommand = buildCommand<MoveFlags, [service: string, node: string], CliContext>({
   async func(flags, wanted, to) {
     const cluster = await openCluster(this, flags);
+    nameCluster(cluster);
     const { view } = cluster;
     const key = serviceToMove(wanted, cluster);
     const plan = planMove(view, key, to, flags.pin);
     const finish = (moved: boolean, message: string, commands: readonly string[] = []): void => {
       const exitCode = moved || plan.kind === "done" ? 0 : PROBLEMS_FOUND;
-      print(this, flags.output, {
-        data: { service: key, to, moved, message: [message, ...commands].join("\n") },
+      const lines = [message, ...commands.flatMap((text) => commandFor(flags, text) ?? [])];
+      print(this, flags, {
+        data: { service: key, to, moved, message: lines.join("\n") },
         blocks: [paragraph(message), ...commands.map((text) => command(text, "  "))],
         exitCode,
       });

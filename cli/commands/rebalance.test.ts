@@ -12,7 +12,7 @@ import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";
-import { herald } from "../command-fake.ts";
+import { herald, NAMES_CLUSTER } from "../command-fake.ts";
 
 const PREFERRED = "metallb.io/preferred-node";
 const NAMES = ["a", "b", "c", "d"];
@@ -169,7 +169,7 @@ test("doesn't ask a node again that didn't take an address", async () => {
   expect(await herald("rebalance --yes", UNEVEN)).toMatchObject({
     code: 1,
     out: "0 of 2 moves done.\n",
-    err: "node2 didn't take over 10.0.0.1, so node1 is still the leader.\n",
+    err: `${NAMES_CLUSTER}node2 didn't take over 10.0.0.1, so node1 is still the leader.\n`,
   });
 });
 

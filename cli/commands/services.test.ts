@@ -59,6 +59,18 @@ test.each<[string, string[]]>([
   expect(lines).toEqual(expected);
 });
 
+test.each([
+  [
+    "--problems",
+    "",
+    "No Services with a problem found in the namespace default. To list all, add -A.\n",
+  ],
+  ["-A --pool other", "", "No Services found.\n"],
+  ["--problems -o json", "[]\n", ""],
+])("an empty list with %s has no sentence on standard output", async (flags, out, err) => {
+  expect(await herald(`services ${flags}`)).toEqual({ code: 0, out, err });
+});
+
 test("kubectl herald services --watch adds a line for each change", async () => {
   let output = "";
   let steps = 0;

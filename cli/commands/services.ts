@@ -8,15 +8,15 @@ import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { splitKey } from "../../lib/kube/objects.ts";
-import { watchCluster, type Cluster, openCluster } from "../cluster/open-cluster.ts";
+import { watchCluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import type { CliContext } from "../context.ts";
 import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { nodeNames, poolNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";
-import { paragraph, type Row, table } from "../output/blocks.ts";
+import { type Row, table } from "../output/blocks.ts";
 import { describeState } from "../output/describe.ts";
-import { print } from "../output/print.ts";
+import { isForPrograms, note, print } from "../output/print.ts";
 
 interface ServicesFlags extends OverviewFlags {
   readonly problems: boolean;
@@ -41,8 +41,8 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
     const first = await list(cluster.view);
     const rows = first.map((service) => cells(service, flags));
     const isEmpty = first.length === 0 && !flags.watch;
-    const block = isEmpty ? paragraph(describeNone(cluster)) : table(header(flags), rows);
-    print(this, flags.output, { data: first, blocks: [block] });
+    if (isEmpty && !isForPrograms(flags)) note(this, describeNone(flags, cluster.namespace));
+    else print(this, flags, { data: first, blocks: [table(header(flags), rows)] });
     if (!flags.watch) return;
 
     const shown = new Map(first.map((each) => [each.service, JSON.stringify(cells(each, flags))]));
@@ -57,7 +57,7 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
         header(flags),
         changed.map((service) => cells(service, flags)),
       );
-      print(this, flags.output, { data: changed, blocks: [{ ...more, above: rows }] });
+      print(this, flags, { data: changed, blocks: [{ ...more, above: rows }] });
     }
   },
   parameters: {
@@ -76,9 +76,10 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
   },
 });
 
-function describeNone({ flags, namespace }: Cluster): string {
-  if (flags.allNamespaces) return "No Services found.";
-  return `No Services found in the namespace ${namespace}. To list all, add -A.`;
+function describeNone({ allNamespaces, problems }: ServicesFlags, namespace: string): string {
+  const none = problems ? "No Services with a problem found" : "No Services found";
+  if (allNamespaces) return `${none}.`;
+  return `${none} in the namespace ${namespace}. To list all, add -A.`;
 }
 
 function isWanted(report: ServiceReport, { problems, pool, node }: ServicesFlags): boolean {

@@ -16,7 +16,7 @@ const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
     checkNode(node, view);
     const moves = simulateDrain(view.snapshot, node);
     const singleNodeServices = singleNodeServicesOf(view).filter((each) => each.node === node);
-    print(this, flags.output, {
+    print(this, flags, {
       data: { moves, singleNodeServices },
       blocks: sections(describe(moves), describeSingleNodeServices(singleNodeServices)),
       exitCode: moves.some(({ to }) => to === undefined) ? PROBLEMS_FOUND : 0,

@@ -67,7 +67,7 @@ export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
     await withProgress(this, "Asking the speakers for a test", (show) =>
       testAgain(entries, cluster, show),
     );
-    print(this, flags.output, resultOf(await readAgain(cluster), isSelected, isNamed));
+    print(this, flags, resultOf(await readAgain(cluster), isSelected, isNamed));
   },
   parameters: {
     flags: selectorFlags,

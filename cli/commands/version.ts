@@ -18,7 +18,7 @@ export const versionCommand = buildCommand<ClusterFlags, [], CliContext>({
     const pods = await readPods(this, flags);
     const controller = imagesOf(heraldPodsOf(pods, "controller"));
     const speaker = imagesOf(heraldPodsOf(pods, "speaker"));
-    print(this, flags.output, {
+    print(this, flags, {
       data: { plugin: heraldVersion, controller, speaker },
       blocks: [
         paragraph(heraldVersion, "Plugin:     "),

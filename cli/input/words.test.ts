@@ -9,7 +9,7 @@ import {
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { namespaces } from "../../lib/kube/objects.ts";
 import { complete } from "../application.ts";
-import { herald } from "../command-fake.ts";
+import { herald, NAMES_CLUSTER } from "../command-fake.ts";
 
 /** A second Service, shop/cart, which has no pods. The default Service default/web works. */
 const cart = service("cart", "10.0.0.2", { labels: { team: "shop" } });
@@ -43,7 +43,7 @@ describe("what users of kubectl type", () => {
     ["-n shop simulate drain node/node1", "simulate drain node1"],
   ])("%s means %s", async (typed, meant) => {
     const result = await herald(typed, CLUSTER);
-    expect([result.err, result.out === ""]).toEqual(["", false]);
+    expect([result.err.replace(NAMES_CLUSTER, ""), result.out === ""]).toEqual(["", false]);
     expect(result).toEqual(await herald(meant, CLUSTER));
   });
 

@@ -1,8 +1,9 @@
 /** All output of commands goes through here: blocks for people, and JSON or YAML for programs. */
 import { dump } from "js-yaml";
-import type { CliContext, Stream } from "../context.ts";
-import type { Output } from "../input/cluster-flags.ts";
+import type { CliContext, ConnectionFlags, Stream } from "../context.ts";
+import type { Output, WatchFlag } from "../input/cluster-flags.ts";
 import { type Block, paragraph, type Text } from "./blocks.ts";
+import { blocksFor, jsonFor } from "./cluster-commands.ts";
 import { escapeUnprintable, render, type Screen } from "./render.ts";
 
 /** The result of a command in two forms: `data` for JSON and YAML, and `blocks` for text. */
@@ -13,12 +14,22 @@ export interface Result {
   readonly exitCode?: number;
 }
 
+/** The flags that affect how a result is printed. */
+export interface PrintFlags extends ConnectionFlags, Partial<WatchFlag> {
+  readonly output: Output;
+}
+
 /** Writes the result to standard output, and sets the exit code. */
-export function print(context: CliContext, output: Output, result: Result): void {
+export function print(context: CliContext, flags: PrintFlags, result: Result): void {
   const { stdout } = context.process;
-  if (output === "json" || output === "yaml") stdout.write(serialize(output, result.data));
-  else stdout.write(renderFor(context, stdout, result.blocks));
+  if (isForPrograms(flags)) stdout.write(serialize(flags, result.data));
+  else stdout.write(renderFor(context, stdout, blocksFor(flags, result.blocks)));
   context.process.exitCode = result.exitCode ?? 0;
+}
+
+/** Whether the output is JSON or YAML. */
+export function isForPrograms({ output }: PrintFlags): boolean {
+  return output === "json" || output === "yaml";
 }
 
 /** Writes a remark for the user to standard error, so that it isn't part of the result. */
@@ -60,10 +71,10 @@ function screenOf({ process: { env } }: CliContext, stream: Stream): Screen {
 }
 
 /** JSON and YAML allow some unprintable characters in strings, so this escapes them afterwards. */
-function serialize(format: "json" | "yaml", data: object): string {
-  const text =
-    format === "json"
-      ? `${JSON.stringify(data, undefined, 2)}\n`
-      : dump(data, { lineWidth: -1, noRefs: true });
+function serialize(flags: PrintFlags, data: object): string {
+  const json = `${jsonFor(flags, data, 2)}\n`;
+  // Each result of a watch is a YAML document of its own.
+  const start = flags.watch === true ? "---\n" : "";
+  const text = flags.output === "json" ? json : start + dump(JSON.parse(json), { lineWidth: -1 });
   return text.split("\n").map(escapeUnprintable).join("\n");
 }

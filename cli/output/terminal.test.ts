@@ -1,4 +1,5 @@
 import { stripVTControlCharacters } from "node:util";
+import { loadAll } from "js-yaml";
 import { describe, expect, test } from "vitest";
 import {
   endpoints,
@@ -96,3 +97,19 @@ test("status --watch prints the status again only when it changes", async () => 
     expect.stringMatching(/^--- \S+\nNo problems found/),
   ]);
 });
+
+test.each(["status", "doctor", "explain web", "services"])(
+  "%s --watch prints each result in YAML as a document of its own",
+  async (words) => {
+    const outputs: string[] = [];
+    const write = (text: string): void => {
+      if (outputs.push(text) === 2) throw new Error("the reader has gone");
+    };
+    await herald(`${words} --watch -o yaml`, UNREADY, {
+      act: (typed, context) =>
+        runCommand(typed, { ...context, process: { ...context.process, stdout: { write } } }),
+      meanwhile: (client) => void (outputs.length === 1 && repair(client)),
+    });
+    expect(loadAll(outputs.join(""))).toHaveLength(2);
+  },
+);

@@ -1,25 +1,47 @@
 import { expect, onTestFinished, test } from "vitest";
-import { resource } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { node, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
-import { ipAddressPools } from "../../lib/kube/objects.ts";
+import { ipAddressPools, nodes, services } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { startLivePage } from "./live-page.ts";
+import { type LivePageOptions, startLivePage } from "./live-page.ts";
+
+const MISPLACED = { namespace: "default", name: "misplaced" };
+
+/** Starts a page that shows a misplaced pool, and returns a function that fetches its paths. */
+async function start(
+  options: Pick<LivePageOptions, "clock" | "flags"> & { readonly client: FakeKubeClient },
+): Promise<(path: string) => Promise<string>> {
+  options.client.put(ipAddressPools, { ...resource("", { addresses: [] }), metadata: MISPLACED });
+  const files = { script: "", style: "" };
+  const fixed = { files, namespace: "metallb-system", cluster: "test", port: 0 };
+  const page = await startLivePage({ ...fixed, ...options });
+  onTestFinished(() => page.close());
+  const { origin, hash } = new URL(page.url);
+  const headers = { authorization: `Bearer ${hash.slice(1)}` };
+  return async (path) => (await fetch(origin + path, { headers })).text();
+}
 
 test("doesn't show a problem that has ended while no page was open", async () => {
   const client = new FakeKubeClient();
   const clock = new FakeClock();
-  const misplaced = { namespace: "default", name: "misplaced" };
-  client.put(ipAddressPools, { ...resource("", { addresses: [] }), metadata: misplaced });
-  const files = { script: "", style: "" };
-  const options = { client, clock, files, namespace: "metallb-system", cluster: "test", port: 0 };
-  const page = await startLivePage(options);
-  onTestFinished(() => page.close());
-  const { origin, hash } = new URL(page.url);
-  const headers = { authorization: `Bearer ${hash.slice(1)}` };
-  const report = async (): Promise<string> => (await fetch(`${origin}/report`, { headers })).text();
+  const get = await start({ client, clock });
 
-  expect(await report()).toContain("WrongNamespace");
-  await client.delete(ipAddressPools, misplaced);
+  expect(await get("/report")).toContain("WrongNamespace");
+  await client.delete(ipAddressPools, MISPLACED);
   await clock.advance(60_000);
-  expect(await report()).not.toContain("WrongNamespace");
+  expect(await get("/report")).not.toContain("WrongNamespace");
+});
+
+test("gives each command the flags that chose the cluster", async () => {
+  const client = new FakeKubeClient();
+  client.put(nodes, node("node1"));
+  client.put(services, service("web", "10.0.0.1"));
+  const get = await start({ client, clock: new FakeClock(), flags: { context: "staging" } });
+
+  const report = await get("/report");
+  expect(report).toContain("| kubectl --context staging create");
+  expect(report).toContain("kubectl herald --context staging simulate drain node1");
+  expect(await get("/service?name=default/web")).toContain(
+    "kubectl herald --context staging explain",
+  );
 });

@@ -4,6 +4,8 @@ import { type ClusterView, viewOf } from "../../lib/diagnosis/view/cluster-view.
 import { sleep } from "../../lib/runtime/clock.ts";
 import { LiveSnapshot, type LiveSnapshotOptions } from "../cluster/live-snapshot.ts";
 import { environmentReader } from "../cluster/read-environment.ts";
+import type { ConnectionFlags } from "../context.ts";
+import { jsonFor } from "../output/cluster-commands.ts";
 import { pageReportOf } from "./model/page-report.ts";
 import { serviceDetailsOf } from "./model/service-details.ts";
 import {
@@ -34,6 +36,8 @@ const CATCH_UP_MS = 2_000;
 export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOptions, "source"> {
   /** The name of the cluster, for the heading. */
   readonly cluster: string;
+  /** The flags that chose the cluster, for the commands on the page. */
+  readonly flags?: ConnectionFlags;
 }
 
 /**
@@ -60,7 +64,7 @@ export async function startLivePage(options: LivePageOptions): Promise<PageServe
 
 async function sourceOf(
   live: LiveSnapshot,
-  { client, clock, cluster, playground }: LivePageOptions,
+  { client, clock, cluster, flags = {}, playground }: LivePageOptions,
 ): Promise<ReportSource> {
   const fixed = { cluster, isPlayground: playground !== undefined };
   const version = (): string => `${live.version}.${Math.floor(clock.now() / MAX_AGE_MS)}`;
@@ -89,7 +93,7 @@ async function sourceOf(
     },
     version,
     nextChange: (signal) => live.nextChange(signal),
-    report: () => JSON.stringify(pageReportOf(view(), { ...fixed, isConnected: live.isConnected })),
-    service: (name) => JSON.stringify(serviceDetailsOf(name, view()) ?? null),
+    report: () => jsonFor(flags, pageReportOf(view(), { ...fixed, isConnected: live.isConnected })),
+    service: (name) => jsonFor(flags, serviceDetailsOf(name, view()) ?? null),
   };
 }

@@ -6,6 +6,7 @@ import type { ServiceReport } from "../../../lib/diagnosis/reports/service-repor
 import { type ClusterReport, reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
 import { timelineOf } from "../../../lib/diagnosis/view/timeline.ts";
+import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 import { type Incident, incidentsOf } from "./incidents.ts";
 import { compareNaturally, type Router, routersOf } from "./routers.ts";
 
@@ -38,6 +39,8 @@ export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" |
   readonly downSince?: string;
   /** Whether one of the node's BGP sessions isn't established. */
   readonly hasBrokenSession: boolean;
+  /** Shows where the node's VIPs would go if it were drained. */
+  readonly command?: ShellCommand;
 }
 
 /** What the page's map and table show about a Service. */
@@ -95,6 +98,7 @@ function nodesOf({ nodes, sessions }: ClusterReport, { snapshot }: ClusterView):
       // its speaker is ready.
       isDown: down !== undefined || (!ready && speaker !== "ready"),
       hasBrokenSession: broken.has(name),
+      command: shell`kubectl herald simulate drain ${name}`,
       ...(down === undefined ? {} : { downSince: down.since }),
       ...(obstacle === undefined ? {} : { obstacle }),
     }));

@@ -11,7 +11,9 @@ import {
 } from "../../../lib/diagnosis/reports/service-report.ts";
 import { reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
+import { splitKey } from "../../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
+import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 
 /** What the page's side panel shows about the selected Service. */
 export interface ServiceDetails extends ServiceReport {
@@ -27,6 +29,8 @@ export interface ServiceDetails extends ServiceReport {
   readonly pods: readonly PodEndpoint[];
   /** The node that takes over if the leader fails. */
   readonly backup?: string;
+  /** Explains the Service in a terminal. */
+  readonly command?: ShellCommand;
 }
 
 /** One pod of a Service, as its EndpointSlice lists it. */
@@ -43,6 +47,7 @@ export interface PodEndpoint {
 export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetails | undefined {
   const entry = view.services.get(name);
   if (entry === undefined) return undefined;
+  const service = splitKey(name);
   const backup = backupOf(name, view)?.next;
   return {
     ...serviceReport(entry, view),
@@ -50,6 +55,7 @@ export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetail
     ports: entry.ports,
     isLocal: entry.info.localTraffic,
     pods: podsOf(name, view),
+    command: shell`kubectl herald explain ${service.name} -n ${service.namespace}`,
     ...(backup === undefined ? {} : { backup }),
   };
 }

@@ -1,27 +1,24 @@
 /** Why Herald does nothing for a Service that the user names. */
 import { serviceInfo } from "../../placement/object-info.ts";
-import { isAbout, type Problem } from "../problem.ts";
+import type { Problem } from "../problem.ts";
 import { explainClass } from "../reachability/reachability.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 /**
  * Returns a text that says why Herald doesn't handle the Service: it doesn't exist, or has another
- * type or class. The text includes the Service's problems.
+ * type or class. The text includes the Service's problems, but not their commands.
  *
  * @param key "namespace/name" that isn't among the Services of the view
- * @param problems the problems of the whole cluster
+ * @param problems the Service's problems
  */
 export function explainUnmanagedService(
   key: string,
   view: ClusterView,
   problems: readonly Problem[] = [],
 ): string {
-  const own = problems.filter((problem) => isAbout(key, problem));
-  const texts = own.map(({ message, nextStep, command }) =>
-    [`${message} ${nextStep}`, ...(command === undefined ? [] : [command])].join("\n"),
-  );
-  const isExplained = own.some(({ reason }) => reason === "OtherLoadBalancerClass");
-  return (isExplained ? texts : [whyUnmanaged(key, view), ...texts]).join("\n");
+  const texts = problems.map(({ message, nextStep }) => `${message} ${nextStep}`);
+  const isExplained = problems.some(({ reason }) => reason === "OtherLoadBalancerClass");
+  return (isExplained ? texts : [whyUnmanaged(key, view), ...texts]).join(" ");
 }
 
 function whyUnmanaged(key: string, { snapshot, cluster }: ClusterView): string {

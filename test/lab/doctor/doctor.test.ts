@@ -50,7 +50,7 @@ async function doctor(lab: Lab): Promise<Findings> {
     "--kubeconfig",
     labFolder(lab.name).kubeconfig,
   ]);
-  assert.equal(stderr, "");
+  assert.match(stderr, /^(Using the context .*\n)?$/);
   const { findings } = JSON.parse(stdout) as { findings: Finding[] };
   return new Map(findings.map((finding) => [`${finding.reason} ${finding.subject.name}`, finding]));
 }

@@ -1,7 +1,6 @@
 /** The contents of the side panel for a node and for a router. Both list BGP sessions. */
 import type { JSX } from "preact";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
-import { shell } from "../../../../lib/shell-command.ts";
 import type { SessionStatus } from "../../../../lib/status/parse-statuses.ts";
 import type { MapNode, PageReport } from "../../model/page-report.ts";
 import { PROTOCOL_NAMES, vipsByNode } from "../../model/placement.ts";
@@ -63,7 +62,7 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
         ))}
       </ul>
       {more}
-      {!node.isDown && <Command text={shell`kubectl herald simulate drain ${name}`} />}
+      {!node.isDown && node.command !== undefined && <Command text={node.command} />}
     </>
   );
 }

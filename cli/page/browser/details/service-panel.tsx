@@ -1,7 +1,6 @@
 /** A Service's path from the router to its pods, and why it takes this path. */
 import type { ComponentChildren, JSX } from "preact";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
-import { shell } from "../../../../lib/shell-command.ts";
 import type { MapService, PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import { anchorOf, uplinksOf } from "../../model/wiring.ts";
@@ -19,7 +18,6 @@ interface PanelProps {
 /** Shows a Service's state, the hops from the network to its pods, and its leader changes. */
 export function ServicePanel(props: PanelProps): JSX.Element {
   const { service, details } = props;
-  const [namespace = "", name = ""] = service.name.split("/");
   // Leave out the summary if a problem above the panel says the same.
   const isExplained = details.problems.some(({ message }) => message === details.summary);
   const [events, more] = useShowMore(details.history.toReversed(), 3);
@@ -49,7 +47,7 @@ export function ServicePanel(props: PanelProps): JSX.Element {
         ))}
       </ul>
       {more}
-      <Command text={shell`kubectl herald explain ${name} -n ${namespace}`} />
+      {details.command !== undefined && <Command text={details.command} />}
     </>
   );
 }
