@@ -6,6 +6,7 @@
  * only if it's missing, or if the value has changed. So a user's edit stays, and no other program
  * has to fight for a field. The objects have no owner, and nothing deletes them.
  */
+import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
 import { VALID } from "../../lib/config/check-each.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
@@ -25,7 +26,6 @@ import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
 
 /** Name of both objects. The chart's Role allows no other. */
 const NAME = "herald";
-const LAST_APPLIED = "metallb.io/last-applied-spec";
 const KEY = "layer2Addresses";
 /**
  * Changes within this time are handled once. A deleted or edited object stays wrong for at least
@@ -107,7 +107,7 @@ export class Layer2Addresses {
   async #reconcile(): Promise<WorkResult> {
     for (const target of this.#targets) {
       const stored = this.#stored(target);
-      const applied = stored?.metadata.annotations?.[LAST_APPLIED];
+      const applied = stored?.metadata.annotations?.[LAST_APPLIED_SPEC];
       if (applied === JSON.stringify(target.spec)) continue;
       if (stored !== undefined && applied === undefined) {
         this.#reportNotApplied(target, describeForeign(target));
@@ -140,7 +140,7 @@ export class Layer2Addresses {
     const name = { namespace, name: NAME };
     const metadata = {
       ...name,
-      annotations: { [LAST_APPLIED]: JSON.stringify(spec) },
+      annotations: { [LAST_APPLIED_SPEC]: JSON.stringify(spec) },
       resourceVersion: stored?.metadata.resourceVersion,
     };
     const object = { apiVersion: apiVersionOf(type), kind: type.kind, metadata, spec };
@@ -172,9 +172,11 @@ export class Layer2Addresses {
 }
 
 function describeForeign({ type }: Target): string {
+  const also = type === ipAddressPools ? ", also in its advertisements" : "";
   return (
     `The Helm value layer2Addresses needs the ${type.kind} ${NAME}, but someone else created ` +
-    "one with that name, so Herald leaves it as it is. Give yours another name, or remove the value"
+    `one with that name, so Herald leaves it as it is. Give yours another name${also}, ` +
+    "or remove the value"
   );
 }
 

@@ -76,7 +76,7 @@ test("a message that is still true isn't rewritten when other Services come and 
 });
 
 test.each([
-  ["no pool", undefined, /no IPAddressPool yet/],
+  ["no pool", undefined, /no IPAddressPool yet.* advertisement/],
   ["an invalid pool", "x", /Correct pool "p"/],
   ["a manual pool", "10.0.0.1/32", /autoAssign/],
 ])("with %s, says what a Service needs for an address", async (_, range, advice) => {
@@ -85,4 +85,17 @@ test.each([
   world.service("s");
   await world.lead();
   expect(message(world, "s")).toMatch(advice);
+});
+
+test.each([
+  ["an address in use", { "metallb.io/loadBalancerIPs": "10.0.0.1" }],
+  ["an unknown pool", { "metallb.io/address-pool": "other" }],
+])("a request for %s is told that a new pool needs an advertisement", async (_, annotations) => {
+  const world = new World();
+  world.pool("p", ["10.0.0.1/32"]);
+  world.service("owner");
+  await world.lead();
+  world.service("s", { annotations });
+  await world.settle(10_000);
+  expect(message(world, "s")).toContain("in an advertisement");
 });

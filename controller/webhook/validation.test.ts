@@ -333,8 +333,8 @@ test("a pool inside of the cluster's own networks gets a warning", async () => {
     (await cluster.create("ipaddresspool", "new", pool("192.168.1.0/24", address))).warnings;
   expect(await warning("10.100.0.1-10.100.0.9")).toEqual([
     "The pool contains addresses of 10.96.0.0/12, which the cluster uses for cluster IPs. " +
-      "Move the Services to a new pool of free LAN addresses, then remove this range. " +
-      "If this CIDR covers your LAN, you need another Service CIDR instead.",
+      "Move the Services to a new pool of free LAN IPs with an advertisement, then remove this " +
+      "range. If this CIDR covers your LAN, you need another Service CIDR.",
   ]);
   expect(await warning("fd01:1::/112")).toEqual([
     expect.stringMatching(/fd01:1::\/64, which the cluster uses for pods.* another pod CIDR/),

@@ -28,6 +28,11 @@ export const ALLOW_SHARED_IP = "allow-shared-ip";
 export const PREFERRED_NODE = `${ANNOTATION_PREFIX}preferred-node`;
 /** The annotation that turns off a Service's connection test, with the value "false". */
 export const CONNECTION_TEST = `${ANNOTATION_PREFIX}connection-test`;
+/**
+ * The annotation on the pool and the L2Advertisement of the Helm value `layer2Addresses`. Its value
+ * is the spec that the controller last wrote, as JSON.
+ */
+export const LAST_APPLIED_SPEC = `${ANNOTATION_PREFIX}last-applied-spec`;
 /** The annotation in which the controller records the pool that a Service's IP came from. */
 export const IP_ALLOCATED_FROM_POOL = `${ANNOTATION_PREFIX}ip-allocated-from-pool`;
 /**

@@ -150,6 +150,10 @@ describe.skipIf(!hasHelm)(
       ["{}", { requests: { cpu: "25m", memory: "128Mi" } }],
       ["{limits: {cpu: 100m, memory: 100Mi}}", { limits: { cpu: "100m", memory: "100Mi" } }],
       ["{limits: {cpu: 10m}}", { limits: { cpu: "10m" }, requests: { memory: "128Mi" } }],
+      [
+        "{limits: {cpu: null, memory: 1Gi}}",
+        { limits: { memory: "1Gi" }, requests: { cpu: "25m" } },
+      ],
       ["{requests: {memory: 20Mi}}", { requests: { cpu: "25m", memory: "20Mi" } }],
     ])("get a default request only for what %s leaves open", (resources, expected) => {
       const objects = renderedObjects({ values: `controller: {resources: ${resources}}` });

@@ -6,6 +6,10 @@ A default applies only if the user set neither a request nor a limit, so it neve
 */}}
 {{- define "herald.resources" -}}
 {{- $resources := .values.resources | default dict | deepCopy -}}
+{{- /* Helm can pass on a limit that is null. Kubernetes would take it for 0, and refuse any request as too high. */ -}}
+{{- range $name, $limit := $resources.limits -}}
+{{- if kindIs "invalid" $limit }}{{ $_ := unset $resources.limits $name }}{{ end -}}
+{{- end -}}
 {{- $requests := $resources.requests | default dict -}}
 {{- range $name, $default := .requests -}}
 {{- if not (or (hasKey $requests $name) (hasKey ($resources.limits | default dict) $name)) -}}

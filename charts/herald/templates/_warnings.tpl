@@ -23,11 +23,11 @@ Warning: Herald doesn't read the ConfigMap {{ .Values.existingConfigMap }}. If i
 {{- end }}
 {{- if include "herald.isMetalLbImage" . }}
 
-Warning: image.repository and image.tag have no effect, because they refer to a MetalLB image. Remove them, or set them to the Herald image.
+Warning: image.repository and image.tag have no effect, because they refer to a MetalLB image. Set them to null, or to the Herald image.
 {{- end }}
 {{- if and (.Values.tls).cipherSuites (ne ((.Values.tls).minVersion | default "") "VersionTLS12") }}
 
-Warning: tls.cipherSuites has no effect, because it applies only to TLS 1.2. Set tls.minVersion to VersionTLS12 as well, or remove it.
+Warning: tls.cipherSuites has no effect, because it applies only to TLS 1.2. Set tls.minVersion to VersionTLS12 as well, or set tls.cipherSuites to null.
 {{- end }}
 {{- if and .Values.prometheus.podMonitor.enabled .Values.prometheus.serviceMonitor.enabled }}
 
@@ -41,7 +41,7 @@ Warning: {{ $component }}.resources.limits.memory is {{ . }}. Herald's {{ $compo
 {{- end }}
 {{- with include "herald.limitBelow" (list $values "cpu" "101m") }}
 
-Warning: {{ $component }}.resources.limits.cpu is {{ . }}, so the {{ $component }} starts slowly, which can fail its probes and reset connections. Remove the limit, or raise it to 1.
+Warning: {{ $component }}.resources.limits.cpu is {{ . }}, so the {{ $component }} starts slowly, which can fail its probes and reset connections. Remove the limit by setting it to null, or raise it to 1.
 {{- end }}
 {{- end }}
 {{- end -}}

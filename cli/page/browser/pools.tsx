@@ -15,7 +15,9 @@ export function Pools({ pools }: { readonly pools: readonly PoolReport[] }): JSX
   return (
     <Card title="Pools" class="pools">
       {pools.length === 0 && (
-        <p class="empty">Create an IPAddressPool, so that Services get an IP.</p>
+        <p class="empty">
+          Create an IPAddressPool and an advertisement, so that Services get a reachable IP.
+        </p>
       )}
       <ul class="rows">
         {shown.map((pool) => (

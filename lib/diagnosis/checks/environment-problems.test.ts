@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import type { Environment } from "../cluster/environment.ts";
 import { resource, snapshotWith } from "../cluster/snapshot-fake.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { reportOf } from "../summary/cluster-report.ts";
 import { explainCluster } from "../summary/report-fake.ts";
+import { viewOf } from "../view/cluster-view.ts";
 import { environmentProblems } from "./environment-problems.ts";
 
 const NOTHING: Environment = {
@@ -57,7 +60,11 @@ test.each<[string, Partial<Environment>, string[]]>([
     ["PoolInClusterNetwork IPAddressPool metallb-system/pool"],
   ],
 ])("finds %s", (_name, found, expected) => {
-  const problems = environmentProblems({ ...NOTHING, ...found }, explainCluster(snapshotWith()));
+  const problems = environmentProblems(
+    { ...NOTHING, ...found },
+    snapshotWith(),
+    explainCluster(snapshotWith()).pools,
+  );
   expect(
     problems.map(
       ({ reason, subject: { kind, namespace, name } }) => `${reason} ${kind} ${namespace}/${name}`,
@@ -69,7 +76,32 @@ test("ignores the mode of kube-proxy when Herald announces only over BGP", () =>
   expect(
     environmentProblems(
       { ...NOTHING, kubeProxy: IPVS },
-      explainCluster(snapshotWith({ l2Advertisements: [] })),
+      snapshotWith(),
+      explainCluster(snapshotWith({ l2Advertisements: [] })).pools,
     ),
   ).toEqual([]);
+});
+
+/** Returns "reason: command" for each problem, with an L2Advertisement in the wrong namespace. */
+function commandsWithMisplaced(name: string, changes: Partial<Snapshot>): string[] {
+  const object = { metadata: { namespace: "default", name } };
+  const environment = { ...NOTHING, misplaced: [{ kind: "L2Advertisement", object }] };
+  const { problems } = reportOf({ ...viewOf(snapshotWith(changes)), environment });
+  return problems.map(({ reason, command }) => `${reason}: ${command}`);
+}
+
+test("moves an advertisement from the wrong namespace, and creates no other", () => {
+  const list = "kubectl get l2advertisements.metallb.io,bgpadvertisements.metallb.io";
+  expect(commandsWithMisplaced("pool", { l2Advertisements: [], l2Statuses: [] })).toEqual([
+    `NoAdvertisement: ${list} --all-namespaces`,
+    expect.stringMatching(/^WrongNamespace: .* kubectl create /),
+    `PoolNotAnnounced: ${list} --all-namespaces`,
+  ]);
+});
+
+test("only shows a resource in the wrong namespace if the right one has its name", () => {
+  expect(commandsWithMisplaced("layer2", {})).toEqual([
+    "WrongNamespace: kubectl get l2advertisement.metallb.io --all-namespaces " +
+      "--field-selector metadata.name=layer2 --output yaml",
+  ]);
 });

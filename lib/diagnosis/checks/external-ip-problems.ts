@@ -6,6 +6,7 @@
 import { namespacedNameOf } from "../../kube/objects.ts";
 import { formatIpAddress, rangeContains } from "../../net/ip-address.ts";
 import { externalIpsOf } from "../../placement/external-ips.ts";
+import { helmValueAdvice } from "../helm-value-advice.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
@@ -13,7 +14,8 @@ import type { ClusterView } from "../view/cluster-view.ts";
  * Returns a warning for each Service with an external IP that is in a pool, and that no Service has
  * as its load balancer IP.
  */
-export function externalIpProblems({ snapshot: { services }, cluster }: ClusterView): Problem[] {
+export function externalIpProblems({ snapshot, cluster }: ClusterView): Problem[] {
+  const { services } = snapshot;
   const pools = [...cluster.parts.config.pools.values()];
   const assigned = new Set(
     services.flatMap(({ status }) => status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip),
@@ -36,7 +38,7 @@ export function externalIpProblems({ snapshot: { services }, cluster }: ClusterV
           nextStep:
             `To have Herald announce it,${type} add the annotation ` +
             `metallb.io/loadBalancerIPs: ${ip}. If something else announces it, remove it from ` +
-            "the pool.",
+            `the pool.${helmValueAdvice(snapshot.pools, pool.name)}`,
         },
       ];
     }

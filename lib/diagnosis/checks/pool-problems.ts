@@ -7,8 +7,9 @@ import { shell } from "../../shell-command.ts";
 import { describePoolWarning } from "../../status/network-faults.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { SpeakerReports } from "../cluster/speaker-reports.ts";
+import { helmValueAdvice } from "../helm-value-advice.ts";
 import type { Problem } from "../problem.ts";
-import { advertisementAdvice } from "../reachability/unannounced.ts";
+import { advertisementAdvice, misplacedAdvertisementAdvice } from "../reachability/unannounced.ts";
 import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -28,7 +29,9 @@ export function poolProblems(
   if (pools.length === 0) return [withoutPools(namespace)];
   return pools.flatMap((pool): Problem[] => {
     const subject = { kind: "IPAddressPool", namespace, name: pool.name };
-    const edit = shell`kubectl edit ipaddresspool ${pool.name} --namespace ${namespace}`;
+    const edit = shell`kubectl edit ipaddresspools.metallb.io ${pool.name}
+      --namespace ${namespace}`;
+    const inHelmValue = helmValueAdvice(view.snapshot.pools, pool.name);
     const problems: Problem[] = [];
     // A pool without autoAssign often has exactly one address for each Service that it's meant for,
     // so it may be full on purpose.
@@ -39,7 +42,7 @@ export function poolProblems(
         subject,
         reason: "PoolFull",
         message: `Pool "${pool.name}" has no free ${isFull(pool.ipv4) ? "IPv4" : "IPv6"} address.`,
-        nextStep: "Add a range to the pool before you create more Services.",
+        nextStep: `Add a range to the pool before you create more Services.${inHelmValue}`,
         command: edit,
       });
     }
@@ -50,15 +53,19 @@ export function poolProblems(
         subject,
         reason: "PoolNotAnnounced",
         message: `No advertisement includes pool "${name}", so no node announces its addresses.`,
-        ...advertisementAdvice(name, cluster),
+        ...(misplacedAdvertisementAdvice(name, cluster, view.environment) ??
+          advertisementAdvice(name, cluster)),
       });
     }
     for (const warning of warningsAbout(pool, view, services)) {
       // Suggest editing the pool only if it contains a wrong address. A warning about the pool's
       // network can also be fixed with another advertisement.
-      const command = warning.reason.endsWith("InPool") ? { command: edit } : {};
+      const hasWrongAddress = warning.reason.endsWith("InPool");
+      const command = hasWrongAddress ? { command: edit } : {};
       const fault = describePoolWarning(warning, warning.node);
-      problems.push({ severity: "warning", subject, ...fault, ...command });
+      const changesAddresses = hasWrongAddress || warning.reason === "PoolOutsideNetwork";
+      const nextStep = fault.nextStep + (changesAddresses ? inHelmValue : "");
+      problems.push({ severity: "warning", subject, ...fault, nextStep, ...command });
     }
     return problems;
   });
