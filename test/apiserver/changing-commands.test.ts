@@ -1,0 +1,130 @@
+/**
+ * Runs the printed commands that change the cluster, in a shell and with the real kubectl. The
+ * cluster also has a CRD of BGPPeer like Calico's, which kubectl prefers to Herald's.
+ */
+import { KubeConfig } from "@kubernetes/client-node";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { environmentReader } from "../../cli/cluster/read-environment.ts";
+import { readSnapshot } from "../../cli/cluster/read-snapshot.ts";
+import { programPath } from "../../lab/programs.ts";
+import { pinsOf, unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
+import { singleNodeControllersOf } from "../../lib/diagnosis/reports/single-node-controllers.ts";
+import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
+import { viewOf } from "../../lib/diagnosis/view/cluster-view.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
+import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
+import { systemClock as clock } from "../../lib/runtime/clock.ts";
+import { LocalTerminal } from "../chart/terminal.ts";
+import { commandTemplates, patternOf } from "../command-templates.ts";
+import { PageCommands } from "../lab/page-commands.ts";
+import { PATIENCE_MS } from "../patience.ts";
+import { type ApiServer, startApiServer } from "./api-server.ts";
+import { CHANGING_COMMANDS, CLUSTER, NAMESPACE } from "./changing-commands.ts";
+
+const CALICOS_CRD = {
+  apiVersion: "apiextensions.k8s.io/v1",
+  kind: "CustomResourceDefinition",
+  metadata: { name: "bgppeers.crd.projectcalico.org" },
+  spec: {
+    group: "crd.projectcalico.org",
+    scope: "Cluster",
+    names: { kind: "BGPPeer", plural: "bgppeers" },
+    versions: [
+      { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } },
+    ],
+  },
+};
+const templates = commandTemplates();
+
+let server: ApiServer;
+let client: KubeClient;
+let shell: LocalTerminal;
+
+beforeAll(async () => {
+  server = await startApiServer();
+  shell = new LocalTerminal(server, programPath("helm"));
+  const kubeConfig = new KubeConfig();
+  kubeConfig.loadFromFile(server.kubeconfig);
+  client = createKubeClient({
+    kubeConfig,
+    userAgent: "herald-test",
+    clock,
+    requestTimeoutMs: PATIENCE_MS,
+  });
+  await shell.run(
+    `kubectl create --validate=false --filename crds/ --filename -
+    kubectl wait --for=condition=Established --timeout=4m crds --all`,
+    JSON.stringify(CALICOS_CRD),
+  );
+  await create(CLUSTER);
+});
+afterAll(() => server?.stop());
+
+afterEach(() =>
+  shell.run(`kubectl delete --all-namespaces --wait=false \
+    --field-selector metadata.name!=kubernetes,metadata.name!=herald-controller-a \
+    services,endpointslices,pods,daemonsets,deployments,validatingwebhookconfigurations,\
+ipaddresspools.metallb.io,l2advertisements.metallb.io,bgppeers.metallb.io`),
+);
+
+test.each(CHANGING_COMMANDS)("cures the fault with $start", async (row) => {
+  const pattern = patternOf(templates.find((each) => each.startsWith(row.start)) ?? "");
+  const printed = async (): Promise<string[]> =>
+    (await printedCommands()).filter((command) => pattern.test(command));
+  await create(row.objects);
+
+  const [command = expect.fail("Herald doesn't print the command")] = await printed();
+  const result = await shell.exec("client", ["sh", "-c", command]);
+  expect(result, command).toMatchObject({ code: 0 });
+
+  const effect = typeof row.effect === "string" ? row.effect : expect.stringMatching(row.effect);
+  expect(await shell.run(row.read)).toEqual(effect);
+  if (row.deletedPod !== undefined) {
+    await shell.run(`kubectl delete pod ${row.deletedPod} --namespace ${NAMESPACE}`);
+  }
+  expect(await printed()).toEqual([]);
+});
+
+test.each([
+  ["moves the configuration to a new namespace", "default", "new"],
+  ["deletes nothing if the namespace is the same", NAMESPACE, NAMESPACE],
+])("the guide to installing again %s", async (_, from, to) => {
+  const spec = { addresses: ["192.0.2.0/24"] };
+  const metadata = { namespace: from, name: "lan" };
+  await create([{ apiVersion: "metallb.io/v1beta1", kind: "IPAddressPool", metadata, spec }]);
+  const guide = new PageCommands(shell, "docs/guides/upgrade-and-uninstall.md", {
+    OLD: from,
+    NEW: to,
+  });
+  onTestFinished(() => guide.close());
+
+  // A user's shell continues after an error.
+  await guide.run("Install again after an uninstall", (step) => `set +e\n${step}set -e\n`);
+  const read =
+    "kubectl get ipaddresspools.metallb.io -A -o jsonpath={.items[*].metadata.namespace}";
+  expect(await shell.run(read)).toBe(to);
+});
+
+/** Creates or updates the objects, and then their statuses. */
+async function create(objects: readonly object[]): Promise<void> {
+  const apply = "kubectl apply --server-side --force-conflicts --validate=false --filename -";
+  const listOf = (items: readonly object[]): string =>
+    JSON.stringify({ apiVersion: "v1", kind: "List", items });
+  await shell.run(apply, listOf(objects));
+  const withStatus = objects.filter((object) => "status" in object);
+  if (withStatus.length > 0) await shell.run(`${apply} --subresource=status`, listOf(withStatus));
+}
+
+/** Reads the cluster as the plugin does, and returns the commands of `doctor` and `explain`. */
+async function printedCommands(): Promise<string[]> {
+  const snapshot = await readSnapshot({ client, clock, namespace: NAMESPACE });
+  const { environment } = await environmentReader(client, clock)(snapshot);
+  const view = { ...viewOf(snapshot), environment };
+  const pins = [...view.services.keys()].flatMap((key) => pinsOf(key, view));
+  return [
+    ...[...reportOf(view).problems, singleNodeControllersOf(snapshot)].flatMap(
+      (advice) => advice?.command ?? [],
+    ),
+    ...pins.map(({ service }) => unpinCommand(service)),
+  ];
+}

@@ -1,0 +1,215 @@
+/**
+ * Each command that Herald prints, and that changes the cluster without an editor, with a fault for
+ * which Herald prints it. changing-commands.test.ts runs them, and test/printed-commands.test.ts
+ * checks that none is missing.
+ */
+import { node, pod, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+
+/** Herald's namespace in these faults. */
+export const NAMESPACE = "metallb-system";
+const HERE = `--namespace ${NAMESPACE}`;
+
+/** A printed command, the fault that it cures, and its effect. */
+export interface ChangingCommand {
+  /** How the command's template in the source begins. */
+  readonly start: string;
+  /** The objects of the fault, with their statuses. */
+  readonly objects: readonly object[];
+  /** A shell command that reads the effect. */
+  readonly read: string;
+  /** What `read` prints after the command. */
+  readonly effect: string | RegExp;
+  /** The pod that Kubernetes would delete afterwards. The API server runs without controllers. */
+  readonly deletedPod?: string;
+}
+
+function core(kind: string, object: object): object {
+  return { apiVersion: "v1", kind, ...object };
+}
+
+function custom(kind: string, name: string, spec: object, namespace = NAMESPACE): object {
+  const apiVersion = `metallb.io/${kind === "BGPPeer" ? "v1beta2" : "v1beta1"}`;
+  return { apiVersion, kind, metadata: { namespace, name }, spec };
+}
+
+function podSpec(nodeName?: string): object {
+  return { nodeName, containers: [{ name: "main", image: "example" }] };
+}
+
+function workload(kind: string, name: string, namespace = NAMESPACE): object {
+  const labels = { app: name };
+  const template = { metadata: { labels }, spec: podSpec() };
+  const spec = { selector: { matchLabels: labels }, template };
+  return { apiVersion: "apps/v1", kind, metadata: { namespace, name }, spec };
+}
+
+function readyPod(metadata: object, nodeName: string): object {
+  const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+  // Without a kubelet, the deletion of a pod ends only if it has no grace period.
+  const spec = { ...podSpec(nodeName), terminationGracePeriodSeconds: 0 };
+  return core("Pod", { metadata, spec, status });
+}
+
+function heraldPod(component: "controller" | "speaker", name: string): object {
+  return readyPod({ ...pod(component, "node1").metadata, name }, "node1");
+}
+
+function metalLbPod(component: string, name: string): object {
+  return readyPod({ namespace: NAMESPACE, name, labels: { app: "metallb", component } }, "node1");
+}
+
+function webhook(name: string): object {
+  const clientConfig = { url: "https://127.0.0.1" };
+  return { name, clientConfig, sideEffects: "None", admissionReviewVersions: ["v1"] };
+}
+
+/** The objects that exist during every fault. */
+export const CLUSTER = [
+  core("Namespace", { metadata: { name: NAMESPACE } }),
+  core("Node", node("node1")),
+  core("Node", node("node2")),
+  heraldPod("controller", "herald-controller-a"),
+];
+
+const POOL = custom("IPAddressPool", "lan", { addresses: ["192.0.2.0/24"] });
+const ADVERTISEMENT = custom("L2Advertisement", "lan", {});
+const SPEAKERS = {
+  ...workload("DaemonSet", "herald-speaker"),
+  metadata: { ...pod("speaker", "node1").metadata, name: "herald-speaker" },
+};
+const SPEAKER = heraldPod("speaker", "herald-speaker-a");
+const ALLOCATED = { "metallb.io/ip-allocated-from-pool": "lan" };
+const PORT = { port: 80, nodePort: 30002 };
+const KUBE_PROXY = 'ipvs:\n  scheduler: lc\n  strictARP: false\nmode: "ipvs"\n';
+
+/** One row for each command. */
+export const CHANGING_COMMANDS: readonly ChangingCommand[] = [
+  {
+    start: "kubectl patch service ",
+    objects: [
+      POOL,
+      core(
+        "Service",
+        service("web", "192.0.2.1", {
+          annotations: ALLOCATED,
+          loadBalancerClass: "example.com/former",
+          allocateLoadBalancerNodePorts: false,
+          externalTrafficPolicy: "Local",
+          healthCheckNodePort: 30001,
+          ports: [PORT],
+        }),
+      ),
+    ],
+    read: `kubectl get service web --output jsonpath='{.spec.type} class={.spec.loadBalancerClass} \
+{.metadata.annotations.metallb\\.io/loadBalancerIPs} {.spec.allocateLoadBalancerNodePorts} \
+{.spec.externalTrafficPolicy} {.spec.healthCheckNodePort} {..nodePort}'`,
+    effect: "LoadBalancer class= 192.0.2.1 false Local 30001 30002",
+  },
+  {
+    start: "kubectl get configmap kube-proxy ",
+    objects: [
+      POOL,
+      ADVERTISEMENT,
+      workload("DaemonSet", "kube-proxy", "kube-system"),
+      core("ConfigMap", {
+        metadata: { namespace: "kube-system", name: "kube-proxy" },
+        data: { "config.conf": KUBE_PROXY },
+      }),
+    ],
+    read: `kubectl get configmap,daemonset kube-proxy --namespace kube-system \
+      --output jsonpath='{..data.config\\.conf}{..template.metadata.annotations}'`,
+    effect: new RegExp(`^${KUBE_PROXY.replace("false", "true")}.*restartedAt`),
+  },
+  {
+    start: "kubectl scale deployment ",
+    objects: [
+      workload("Deployment", "metallb-controller"),
+      metalLbPod("controller", "metallb-controller-5d7f9c-x2b4z"),
+    ],
+    read: `kubectl get deployment metallb-controller ${HERE} --output jsonpath={.spec.replicas}`,
+    effect: "0",
+    deletedPod: "metallb-controller-5d7f9c-x2b4z",
+  },
+  {
+    start: "kubectl get ${type} ${name} ",
+    objects: [
+      custom("BGPPeer", "router", { myASN: 1, peerASN: 2, peerAddress: "192.0.2.1" }, "default"),
+    ],
+    read: `kubectl get bgppeers.metallb.io --all-namespaces \
+      --output jsonpath='{.items[*].metadata.namespace} {.items[*].spec.peerAddress}'`,
+    effect: `${NAMESPACE} 192.0.2.1`,
+  },
+  {
+    start: "kubectl delete daemonset ",
+    objects: [
+      SPEAKER,
+      SPEAKERS,
+      workload("DaemonSet", "metallb-speaker"),
+      metalLbPod("speaker", "metallb-speaker-x2b4z"),
+    ],
+    read: `kubectl get daemonsets ${HERE} --output jsonpath={.items[*].metadata.name}`,
+    effect: "herald-speaker",
+    deletedPod: "metallb-speaker-x2b4z",
+  },
+  {
+    start: "kubectl label namespace ",
+    objects: [
+      SPEAKERS,
+      core("Namespace", {
+        metadata: {
+          name: NAMESPACE,
+          labels: { "pod-security.kubernetes.io/enforce": "baseline", team: "network" },
+        },
+      }),
+    ],
+    read: `kubectl get namespace ${NAMESPACE} --output jsonpath={.metadata.labels}`,
+    effect: /\/enforce":"privileged","team":"network"/,
+  },
+  {
+    start: "kubectl patch validatingwebhookconfiguration ",
+    objects: [
+      {
+        apiVersion: "admissionregistration.k8s.io/v1",
+        kind: "ValidatingWebhookConfiguration",
+        metadata: { name: "webhooks" },
+        webhooks: [webhook("addresspoolvalidationwebhook.metallb.io"), webhook("a.example.com")],
+      },
+    ],
+    read: "kubectl get validatingwebhookconfigurations --output jsonpath={..webhooks[*].name}",
+    effect: "a.example.com",
+  },
+  {
+    start: "kubectl annotate service ",
+    objects: [
+      POOL,
+      ADVERTISEMENT,
+      core(
+        "Service",
+        service("web", "192.0.2.1", {
+          annotations: { ...ALLOCATED, "metallb.io/preferred-node": "node1" },
+        }),
+      ),
+      {
+        apiVersion: "discovery.k8s.io/v1",
+        kind: "EndpointSlice",
+        metadata: { name: "web", labels: { "kubernetes.io/service-name": "web" } },
+        addressType: "IPv4",
+        endpoints: [{ addresses: ["10.1.0.1"], nodeName: "node1" }],
+      },
+    ],
+    read: "kubectl get service web --output jsonpath={.metadata.annotations}",
+    effect: JSON.stringify(ALLOCATED),
+  },
+  {
+    start: "echo ${JSON.stringify(resource)} | kubectl create ",
+    objects: [POOL],
+    read: `kubectl get l2advertisements.metallb.io ${HERE} --output jsonpath={.items[*].spec}`,
+    effect: '{"ipAddressPools":["lan"]}',
+  },
+  {
+    start: "kubectl delete pod ",
+    objects: [heraldPod("controller", "herald-controller-0")],
+    read: `kubectl get pods ${HERE} --output jsonpath={.items[*].metadata.name}`,
+    effect: "herald-controller-a",
+  },
+];
