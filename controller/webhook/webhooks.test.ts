@@ -153,7 +153,8 @@ test("reports a missing certificate or a port in use once, and retries", async (
     await new Promise((resolve) => {
       other.close(resolve);
     });
-    await clock.advance(60_000);
+    // Long enough for the next attempt, but not for the deadline of the process's start.
+    await clock.advance(15_000);
     await expect.poll(() => webhooks.port).toBe(port);
   } finally {
     other.close();

@@ -2,6 +2,7 @@
  * Creates X.509 certificates in a short-lived child process, which runs for about 0.15 s. The
  * library that does the work would otherwise keep 15 MB of memory in each program.
  */
+import { CHECK_POD_LIMITS } from "../child-process-advice.ts";
 import { runNodeProgram } from "../runtime/child-process.ts";
 
 /** A certificate and its private key, both PEM. */
@@ -31,13 +32,16 @@ const MAKE_TIMEOUT_MS = 300_000;
 /**
  * Creates a key and its certificate.
  *
- * @throws Error when no process can start
+ * @throws Error with advice when the process fails, or takes longer than five minutes
  */
 export async function issueCertificate(request: CertificateRequest): Promise<IssuedCertificate> {
   const text = await runNodeProgram({
     entry: programEntry(),
     input: JSON.stringify(request),
     timeoutMs: MAKE_TIMEOUT_MS,
+  }).catch((cause: Error) => {
+    const what = `the process that creates certificates failed (${cause.message})`;
+    throw new Error(`${what}. ${CHECK_POD_LIMITS}`, { cause });
   });
   // certificate-program.ts writes an object of this type.
   return JSON.parse(text) as IssuedCertificate;

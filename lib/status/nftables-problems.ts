@@ -1,4 +1,5 @@
 /** Explains why connection draining or ping doesn't work, for the speaker's log and the plugin. */
+import { CHECK_POD_LIMITS } from "../child-process-advice.ts";
 import { UPDATE_PLUGIN } from "./network-faults.ts";
 import type { NftablesProblem } from "./speaker-status.ts";
 
@@ -57,9 +58,7 @@ export function describeNftablesProblem(
  * @param detail the first line of an error of `runProgram`
  */
 function nftAdvice(detail: string, modules: string): string {
-  if (/^(ended by SIGKILL|no result within)/.test(detail)) {
-    return "Check that the speaker has enough memory and CPU time.";
-  }
+  if (/^(spawn |ended by SIGKILL|no result within)/.test(detail)) return `${CHECK_POD_LIMITS}.`;
   if (detail.startsWith("ended by SIG")) {
     return "Please report this crash as a bug, with the output of `nft --version` on the node.";
   }

@@ -5,6 +5,8 @@ import { runProgram } from "../../../lib/runtime/child-process.ts";
 import { describeNftablesProblem } from "../../../lib/status/nftables-problems.ts";
 import { expectRulesRoundTrip } from "../../../test/netns/nft-round-trip.ts";
 import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
+import { withoutNewFiles } from "../../../test/refusals.ts";
+import { systemNftables } from "./nftables.ts";
 
 const canRun = whyNoNamespaces() === undefined && spawnSync("nft", ["--version"]).status === 0;
 
@@ -14,6 +16,21 @@ test.runIf(canRun).each(["IPv4", "IPv6"] as const)(
     const pair = makeVethPair("nft");
     onTestFinished(() => pair.remove());
     await expectRulesRoundTrip(pair.speaker, family);
+  },
+);
+
+test.runIf(process.platform === "linux")(
+  "if nft can't start, the warning doesn't blame NET_ADMIN",
+  async () => {
+    const detail = await withoutNewFiles(() => systemNftables.apply("IPv4", "")).catch(messageOf);
+    const problem = {
+      feature: "answerPing",
+      reason: "NftablesFailed",
+      detail: String(detail),
+    } as const;
+    const { message, nextStep } = describeNftablesProblem("node1", problem);
+    expect(message).toContain("nft failed: spawn nft EMFILE.");
+    expect(nextStep).toMatch(/PIDs.*AppArmor/);
   },
 );
 
