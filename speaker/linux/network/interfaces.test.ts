@@ -1,7 +1,9 @@
+import { execFileSync } from "node:child_process";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { PATIENCE_MS } from "../../../test/patience.ts";
+import { setReceiveBuffer } from "../libc.ts";
 import { createPoller } from "../poll.ts";
 import { FakeInterfaceMonitor } from "./interfaces-fake.ts";
 import { type InterfaceMonitor, type Link, watchInterfaces } from "./interfaces.ts";
@@ -227,6 +229,30 @@ describe.skipIf(why !== undefined)(
         }
         monitor.refresh();
         expect(monitor.links().find(({ name }) => name === "ipvs0")?.addresses).toBeUndefined();
+      } finally {
+        close();
+      }
+    });
+
+    test("after an overflow, no interface or address is left whose removal was lost", () => {
+      const { close } = open();
+      try {
+        // The usual net.core.rmem_max. The queue then has more events than one update reads.
+        setReceiveBuffer(monitor.fd, 212_992);
+        const addresses = Array.from({ length: 1_000 }, (_, i) => `10.9.${i >> 8}.${i & 255}/32`);
+        const add = addresses.map((address) => `address add ${address} dev eth0`);
+        const commands = [
+          ...add.slice(0, 100),
+          "link add gone0 type bridge",
+          ...add.slice(100),
+          "link delete gone0",
+          ...addresses.map((address) => `address delete ${address} dev eth0`),
+        ];
+        execFileSync("ip", ["-n", pair.speaker, "-batch", "-"], { input: commands.join("\n") });
+        while (monitor.update());
+        const links = monitor.links();
+        expect(links.map(({ name }) => name)).not.toContain("gone0");
+        expect(links.flatMap((link) => link.addresses ?? [])).toEqual([]);
       } finally {
         close();
       }
