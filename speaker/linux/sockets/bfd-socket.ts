@@ -192,12 +192,19 @@ export function openBfdSender({
   return { send: (bytes) => sendToIp(fd, bytes, { address, port }), close: () => close(fd) };
 }
 
-/** Whether an address is on a network of this node, so that no router is in between. */
-export function isOnOwnNetwork(address: string): boolean {
+/**
+ * Whether an address is on a network of this node, so that no router is in between. Undefined if
+ * the kernel refuses the socket that reads the node's addresses.
+ */
+export function isOnOwnNetwork(address: string): boolean | undefined {
   const parsed = parseIpAddress(address);
-  return Object.values(networkInterfaces()).some((all) =>
-    all?.some(({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parsed)),
-  );
+  try {
+    return Object.values(networkInterfaces()).some((all) =>
+      all?.some(({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parsed)),
+    );
+  } catch {
+    return undefined;
+  }
 }
 
 /** Binds to the first free source port. Each session needs a port of its own. */

@@ -7,6 +7,7 @@ import {
   type Socket,
 } from "node:net";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { withoutNewFiles } from "../../../test/refusals.ts";
 import {
   connectToRouter,
   type ConnectionEvents,
@@ -62,6 +63,15 @@ onLinux("a connection to a router", () => {
       ),
     );
     expect(seen).toEqual([["IPv4", 0x7f000002n, "127.0.0.1"], "hello", "no reason given"]);
+  });
+
+  test("still knows its own end while the kernel refuses new sockets", async () => {
+    const target = await listen((socket) => socket.resume().on("end", () => socket.end()));
+    const connection = await new Promise<RouterConnection>((resolve) => {
+      const opened = connect(target, { onConnected: () => resolve(opened) });
+    });
+    onTestFinished(() => connection.close());
+    expect(withoutNewFiles(() => connection.localEnd())?.addresses.IPv4?.value).toBe(0x7f000001n);
   });
 
   test("ends with a reason if the router resets it at once, or refuses it", async () => {
