@@ -53,9 +53,9 @@ const STOPS_WAITING =
 export interface ForwardingWaitSystem {
   /**
    * Runs the forwarding probe: whether kube-proxy's rules on this node would forward a client's
-   * connection. False if the probe can't find out.
+   * connection. Undefined if the probe can't find out.
    */
-  isForwarded(connection: ClientConnection): boolean;
+  isForwarded(connection: ClientConnection): boolean | undefined;
 }
 
 /** The cluster IP and the port of the Service `kubernetes`, which leads to the API server. */
@@ -180,8 +180,8 @@ export class ForwardingWait {
     return { address, warning: `${what} ${next}` };
   }
 
-  /** Whether this node has rules of kube-proxy. */
-  hasKubeProxy(): boolean {
+  /** Whether this node has rules of kube-proxy. Undefined if the probe can't find out. */
+  hasKubeProxy(): boolean | undefined {
     if (this.apiService === undefined) return false;
     const { address, port } = this.apiService;
     return this.#system.isForwarded(connectionTo(address, { protocol: "TCP", port, clients: [] }));

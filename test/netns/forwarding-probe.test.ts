@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { isForwarded } from "../../speaker/linux/probes/forwarding-probe.ts";
+import { withoutNewFiles } from "../refusals.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const FAMILIES = [
@@ -26,7 +27,11 @@ describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)(
   "the forwarding probe with $iptables",
   ({ iptables, own, from, address, pod }) => {
     /** Creates a network namespace that stands for a node, without netfilter rules. */
-    function makeNode(): { ip(args: string): void; addRule(rule: string): void; probe(): boolean } {
+    function makeNode(): {
+      ip(args: string): void;
+      addRule(rule: string): void;
+      probe(): boolean | undefined;
+    } {
       const pair = makeVethPair("probe");
       onTestFinished(() => pair.remove());
       const ip = (args: string): void => pair.ip(pair.speaker, ...args.split(" "));
@@ -51,6 +56,11 @@ describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)(
       expect(node.probe()).toBe(false);
       node.addRule(serviceRule);
       expect(node.probe()).toBe(true);
+    });
+
+    test("can't tell if the kernel refuses its socket", () => {
+      const connection = { protocol: "TCP", from, address, port: 80 } as const;
+      expect(withoutNewFiles(() => isForwarded(connection))).toBeUndefined();
     });
 
     test("succeeds when the packet can be routed to the pod, as with IPVS", () => {

@@ -64,12 +64,7 @@ const WRONG_CHECKSUM = 0x5555;
  * The errors for an IPv6 packet whose new destination has no route on `lo`, or a route that refuses
  * the packet. They show that a rule has replaced the destination.
  */
-const NO_ROUTE: readonly (string | undefined)[] = [
-  "ENETUNREACH",
-  "EHOSTUNREACH",
-  "EINVAL",
-  "EACCES",
-];
+const NO_ROUTE: readonly string[] = ["ENETUNREACH", "EHOSTUNREACH", "EINVAL", "EACCES"];
 /**
  * The error for a packet that a rule has dropped, such as the rule of a NetworkPolicy. It counts as
  * forwarded, because waiting wouldn't change the result.
@@ -77,10 +72,10 @@ const NO_ROUTE: readonly (string | undefined)[] = [
 const FILTERED = "EPERM";
 
 /**
- * Whether this node forwards such a connection. Takes some microseconds. False if the probe can't
- * tell, as on a node without kube-proxy. Needs CAP_NET_RAW.
+ * Whether this node forwards such a connection. Takes some microseconds. Undefined if the probe
+ * can't tell, for example because the kernel refuses its socket. Needs CAP_NET_RAW.
  */
-export function isForwarded(connection: ClientConnection): boolean {
+export function isForwarded(connection: ClientConnection): boolean | undefined {
   try {
     const fd = checkErrno(
       "socket",
@@ -92,12 +87,12 @@ export function isForwarded(connection: ClientConnection): boolean {
       close(fd);
     }
   } catch (error) {
-    if (error instanceof SysError || error instanceof AddressError) return false;
+    if (error instanceof SysError || error instanceof AddressError) return undefined;
     throw error;
   }
 }
 
-function probe(fd: number, connection: ClientConnection): boolean {
+function probe(fd: number, connection: ClientConnection): boolean | undefined {
   const { address, protocol } = connection;
   const isIpv6 = familyOf(address) === "IPv6";
   bindToDevice(fd, "lo");
@@ -113,10 +108,9 @@ function probe(fd: number, connection: ClientConnection): boolean {
   // Conntrack remembers the NAT decision for a connection, so each probe uses another port.
   const clientPort = 20_000 + Math.floor(systemRandom.next() * 40_000);
   const failure = trySend(fd, encode(connection, clientPort, SYN), to);
-  const result =
-    failure === undefined
-      ? hasNewDestination(fd, address)
-      : failure === FILTERED || (isIpv6 && NO_ROUTE.includes(failure));
+  let result: boolean | undefined;
+  if (failure === undefined) result = hasNewDestination(fd, address);
+  else if (failure === FILTERED || (isIpv6 && NO_ROUTE.includes(failure))) result = true;
   // Send a reset, so that conntrack drops the entry of the probe.
   if (protocol === "TCP") trySend(fd, encode(connection, clientPort, RST), to);
   return result;

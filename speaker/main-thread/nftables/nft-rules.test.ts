@@ -46,7 +46,7 @@ class NftRulesFixture {
   statuses: CustomResource[] = [];
   status: SpeakerStatus = {};
   warnings = 0;
-  hasKubeProxy = true;
+  hasKubeProxy: boolean | undefined = true;
 
   constructor(nftables = new FakeNftables(), { isSettled = true } = {}) {
     this.nftables = nftables;
@@ -239,6 +239,13 @@ describe("connection draining", () => {
     expect(fixture.status.firewallProblems).toMatchObject([{ reason: "NoKubeProxy" }]);
     fixture.hasKubeProxy = true;
     await fixture.clock.advance(REWRITE_MS);
+    expect(fixture.status.firewallProblems).toEqual([]);
+  });
+
+  test("doesn't blame kube-proxy if the probe can't tell", async () => {
+    const fixture = new NftRulesFixture();
+    fixture.hasKubeProxy = undefined;
+    await fixture.lead("a");
     expect(fixture.status.firewallProblems).toEqual([]);
   });
 

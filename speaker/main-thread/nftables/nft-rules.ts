@@ -59,7 +59,8 @@ export interface NftRulesOptions {
   readonly nodes: Pick<Informer<CachedNode>, "list" | "get">;
   /** The ServiceL2Statuses of all nodes. */
   readonly leaders: Pick<Informer<CustomResource>, "list">;
-  readonly hasKubeProxy: () => boolean;
+  /** Whether this node has rules of kube-proxy. Undefined if the probe can't find out. */
+  readonly hasKubeProxy: () => boolean | undefined;
   /** Receives the draining VIPs and the problems for the SpeakerStatus, whenever they change. */
   readonly report: (status: SpeakerStatus) => void;
 }
@@ -342,7 +343,7 @@ export class NftRules {
     );
     const feature = "connectionDraining";
     const ruleSets = this.#inUse(feature);
-    if (ruleSets.length > 0 && !this.#options.hasKubeProxy()) {
+    if (ruleSets.length > 0 && this.#options.hasKubeProxy() === false) {
       problems.push({ feature, reason: "NoKubeProxy" });
     }
     for (const { family } of this.#isSettled ? ruleSets : []) {

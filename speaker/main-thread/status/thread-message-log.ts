@@ -33,6 +33,11 @@ const LEAD_REASONS: readonly LeadReason[] = [
  */
 const MAX_MEMBERS = 5_000;
 
+const PACKETS_FAILED = "Sending or receiving packets failed on this node";
+const PACKETS_REFUSED =
+  `${PACKETS_FAILED}. EPERM usually means that a firewall drops them, or that the conntrack ` +
+  `table is full. Check the node's firewall rules, and look for "table full" in its kernel log`;
+
 /** Turns the messages of the packet thread into log lines and metrics. */
 export class ThreadMessageLog {
   readonly #log: Logger;
@@ -113,7 +118,7 @@ export class ThreadMessageLog {
         return;
       case "warning":
         log.warn(message.event, {
-          msg: "Sending or receiving packets failed on this node",
+          msg: message.fields["code"] === "EPERM" ? PACKETS_REFUSED : PACKETS_FAILED,
           ...message.fields,
         });
         return;
