@@ -56,8 +56,15 @@ function filesOf(name: Project): { name: Project; include: string[]; exclude: st
   return { name, include: FILES[name], exclude };
 }
 
-/** API servers, kubectl, and Helm use more memory with these settings, but less CPU time. */
-const env = { GOGC: "400", GOMEMLIMIT: "1GiB" };
+const env = {
+  // API servers, kubectl, and Helm use more memory with these two, but less CPU time.
+  GOGC: "400",
+  GOMEMLIMIT: "1GiB",
+  // The user's kuberc can change what kubectl does, such as make `delete` ask first.
+  KUBERC: "off",
+  // Helm would prefer the user's server to that of a test's kubeconfig.
+  HELM_KUBEAPISERVER: "",
+};
 
 const WITHOUT_CLUSTER = {
   env,

@@ -1,6 +1,5 @@
 /** Part of `npm run check`: two rules of style that the formatter and the linter don't have. */
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 
 /** The formatter wraps code at this width, but leaves comments and strings as they are. */
 const MAX_COLUMNS = 100;
@@ -32,8 +31,8 @@ function report(file: string, lineNumbers: readonly number[], advice: string): v
   }
 }
 
-const listing = ["ls-files", "--cached", "--others", "--exclude-standard", "*.ts", "*.tsx"];
-const files = execFileSync("git", listing, { encoding: "utf8" }).split("\n").filter(existsSync);
+// Git can't list the files of a downloaded archive.
+const files = globSync("**/*.{ts,tsx}", { exclude: ["node_modules", "dist", "test-results"] });
 
 for (const file of files) {
   const lines = readFileSync(file, "utf8").split("\n");

@@ -50,6 +50,7 @@ build_image() {
 
 # `check_registry MAKE-TARGET REGISTRY`
 check_registry() {
+  local LC_ALL=C # In a Turkish locale, a-z has no i.
   local form='^[A-Za-z0-9.-]+(:[0-9]+)?(/[a-z0-9._-]+)*$'
   if [[ $2 =~ $form ]]; then return; fi
   echo "$1: name a registry in lower case, without https:// and without a tag, for example:" \

@@ -135,12 +135,25 @@ export class ProcessTable {
   }
 }
 
+/** A lab can't reach the user's proxy, and the user's kuberc could change what kubectl does. */
+const WITHOUT_USER_SETTINGS =
+  "unset http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY; " +
+  'export KUBERC=off; exec "$@"';
+
 /**
- * The arguments with which nsenter runs `argv` in a network namespace. The program replaces
- * nsenter, and keeps its pid.
+ * The arguments with which nsenter runs `argv` in a network namespace, without the user's proxy
+ * and kuberc. The program replaces nsenter, and keeps its pid.
  */
 export function nsenterArgv(namespace: string, argv: readonly string[]): string[] {
-  return [`--net=/run/netns/${namespace}`, "--", ...argv];
+  return [
+    `--net=/run/netns/${namespace}`,
+    "--",
+    "/bin/sh",
+    "-c",
+    WITHOUT_USER_SETTINGS,
+    "sh",
+    ...argv,
+  ];
 }
 
 /** Start time of a running process. Undefined if there is none, or if it has ended. */

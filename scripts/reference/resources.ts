@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
 
-const CRD_FOLDER = join(import.meta.dirname, "../../crds");
+const CRD_FOLDER = join(import.meta.dirname, "../../charts/herald/definitions");
 /** Descriptions of fields that MetalLB doesn't have begin with this. */
 const ADDITION = "Herald's addition. ";
 

@@ -176,7 +176,11 @@ async function install(): Promise<void> {
     /Role|ServiceAccount|Policy|Webhook/.test(kind),
   );
   await kubectl(["create", "namespace", namespace]);
-  await kubectl(["apply", "-f", join(import.meta.dirname, "../../crds/bgppeer.yaml")]);
+  await kubectl([
+    "apply",
+    "-f",
+    join(import.meta.dirname, "../../charts/herald/definitions/bgppeer.yaml"),
+  ]);
   await kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   const token = await kubectl(["create", "token", "metallb-herald-controller", "-n", namespace]);
   controller = clientWith(token.trim());

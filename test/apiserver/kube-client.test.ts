@@ -134,7 +134,10 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
     test("a speaker reports its VIPs with MetalLB's CRD, which lacks some fields", async () => {
       if (server === undefined || client === undefined) throw new Error("not set up");
       const definition = load(
-        readFileSync(new URL("../../crds/servicel2status.yaml", import.meta.url), "utf8"),
+        readFileSync(
+          new URL("../../charts/herald/definitions/servicel2status.yaml", import.meta.url),
+          "utf8",
+        ),
       ) as {
         spec: {
           versions: {

@@ -3,8 +3,7 @@
  * the chart.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadAll } from "js-yaml";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -16,12 +15,10 @@ import { pageBlocks } from "../lab/page-commands.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
 import { whyNoApiServerOrHelm } from "./binaries.ts";
 
-const pages = execFileSync("git", ["ls-files", "README.md", "docs/*.md", ":!docs/contributing"], {
+const pages = globSync(["README.md", "docs/**/*.md"], {
   cwd: CHECKOUT,
-  encoding: "utf8",
-})
-  .trim()
-  .split("\n");
+  exclude: ["docs/contributing"],
+}).toSorted();
 const examples = pages.flatMap((page) =>
   pageBlocks(readFileSync(join(CHECKOUT, page), "utf8"))
     .filter(({ language }) => language === "yaml")
@@ -39,7 +36,7 @@ describe.skipIf(missing !== undefined)(
       server = await startApiServer();
       for (const args of [
         ["create", "namespace", "metallb-system"],
-        ["create", "-f", join(CHECKOUT, "crds/")],
+        ["create", "-f", join(CHECKOUT, "charts/herald/definitions/")],
         ["wait", "--for=condition=Established", "--timeout=4m", "crd", "--all"],
       ]) {
         const { code, stderr } = await server.kubectl(args);

@@ -30,7 +30,7 @@ import { PATIENCE_MS } from "../patience.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "./api-server.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
-const CRDS = join(import.meta.dirname, "../../crds/");
+const CRDS = join(import.meta.dirname, "../../charts/herald/definitions/");
 const found = findApiServerBinaries();
 const namespace = "metallb-system";
 const HOST = "127.0.0.1";

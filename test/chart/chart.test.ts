@@ -19,7 +19,7 @@ const because = hasHelm ? "" : " (no helm: run 'scripts/setup test')";
 
 /**
  * Prepares the chart's output for a snapshot: it masks the version, and drops the repository's URL
- * and the CRDs, which another test compares with crds/.
+ * and the CRDs, which another test compares with their files.
  */
 function snapshotOf(text: string): string {
   const version = packageVersion().replaceAll(".", String.raw`\.`);

@@ -51,7 +51,7 @@ describe.skipIf(missing !== undefined)(
         ]) {
           helmHere("uninstall", name, "-n", namespace, "--ignore-not-found");
         }
-        await server.kubectl(["delete", "--ignore-not-found", "-f", join(CHART, "../../crds/")]);
+        await server.kubectl(["delete", "--ignore-not-found", "-f", join(CHART, "definitions/")]);
       });
     });
 
@@ -366,7 +366,7 @@ describe.skipIf(missing !== undefined)(
       /** Gives the BGPPeer CRD a conversion webhook, as MetalLB's chart and manifests do. */
       async function leaveDefinition(): Promise<void> {
         // An error is fine here, because an earlier test may have created the CRD.
-        await server.kubectl(["create", "-f", join(CHART, "../../crds/bgppeer.yaml")]);
+        await server.kubectl(["create", "-f", join(CHART, "definitions/bgppeer.yaml")]);
         const clientConfig = {
           service: { ...service, path: "/convert" },
           caBundle: Buffer.from(server.certificateAuthority).toString("base64"),

@@ -225,7 +225,7 @@ test("gets all of Herald's CRDs if the release doesn't install them", async () =
 
   await guide.run("Replace the CRDs yourself");
   await guide.run("Switch to Herald");
-  await shell.run("kubectl diff --server-side --filename crds/");
+  await shell.run("kubectl diff --server-side --filename charts/herald/definitions/");
   expect(await usersResources()).toBe(resources);
 });
 

@@ -10,7 +10,7 @@ import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver
 import { findApiServerBinaries } from "../apiserver/binaries.ts";
 import { accepted, manifest, refused, type Manifest } from "./objects.ts";
 
-const CRDS = join(import.meta.dirname, "../../crds/");
+const CRDS = join(import.meta.dirname, "../../charts/herald/definitions/");
 const PLURALS = [
   "bfdprofiles",
   "bgpadvertisements",

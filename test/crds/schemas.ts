@@ -29,7 +29,10 @@ interface Definition {
  * @param file the CRD's file in crds/, without its ending, such as "bgppeer"
  */
 export function schemaOf(file: string, version = "v1beta1"): Schema {
-  const text = readFileSync(new URL(`../../crds/${file}.yaml`, import.meta.url), "utf8");
+  const text = readFileSync(
+    new URL(`../../charts/herald/definitions/${file}.yaml`, import.meta.url),
+    "utf8",
+  );
   const found = (load(text) as Definition).spec.versions.find(({ name }) => name === version);
   if (found === undefined) throw new Error(`crds/${file}.yaml has no version ${version}.`);
   return found.schema.openAPIV3Schema;

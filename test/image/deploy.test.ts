@@ -18,14 +18,15 @@ const FAKES = {
   // The digests are where the real one prints them: `pushList` in docker/cli's manifest/push.go,
   // and `pushTag` in moby's distribution/push_v2.go.
   docker: `
+    "build --platform"*) echo "$REPLACEMENT" >"$0.built" ;;
     push*) echo "dev: digest: sha256:22 size: 1" ;;
     "manifest push"*) printf 'Pushed ref\\n${DIGEST}\\n' ;;
     "info --format"*) echo " nas:5000 " ;;`,
   kubectl: `
     "config current-context") echo home ;;
-    *"config view"*) echo https://192.0.2.1:6443 ;;
+    *"config view"*) echo https://192.0.2.1:6443$(cat "\${0%/*}/docker.built" 2>/dev/null) ;;
     *"get nodes"*) printf '%s\\n' $NODES ;;`,
-  helm: "",
+  helm: `*) echo "helm reaches \${HELM_KUBEAPISERVER:-the context}" >&2 ;;`,
 };
 
 interface Result {
@@ -39,9 +40,9 @@ interface Result {
  * Runs `make` with fake docker, kubectl, and helm.
  *
  * @param env `NODES` lists the nodes' architectures. Each call of a fake that contains `FAILING`
- *   fails.
+ *   fails. `REPLACEMENT` is appended to the server's address from the build on.
  */
-function make(args: string, env: { NODES?: string; FAILING?: string } = {}): Result {
+function make(args: string, env: Readonly<Record<string, string>> = {}): Result {
   const bin = mkdtempSync(join(tmpdir(), "herald-deploy-test-"));
   onTestFinished(() => rmSync(bin, { recursive: true }));
   const log = join(bin, "calls");
@@ -101,6 +102,23 @@ test.each([
   expect(status).not.toBe(0);
   expect(said).toContain(advice);
   expect(calls).not.toMatch(/create namespace|^helm (?!.*--dry-run)/m);
+});
+
+test("deploy changes nothing if the context gets another server during the build", () => {
+  const { status, said, calls } = make("deploy REGISTRY=example.org/me", { REPLACEMENT: "/other" });
+  expect(status).not.toBe(0);
+  expect(said).toContain("changed during the build");
+  expect(calls).not.toMatch(/create namespace|^helm (?!.*--dry-run)/m);
+});
+
+test("deploy ignores Helm's own server, and expands a tilde that the shell has left", () => {
+  const { status, said, calls } = make("deploy REGISTRY=example.org/me VALUES=~/mine.yaml", {
+    HELM_KUBEAPISERVER: "production",
+    HOME: "/home/me",
+  });
+  expect(status, said).toBe(0);
+  expect(said.match(/(?<=helm reaches ).*/g)).toEqual(["the context", "the context"]);
+  expect(calls).toContain("--values /home/me/mine.yaml");
 });
 
 test("deploy builds nothing for a cluster with only 32-bit nodes", () => {

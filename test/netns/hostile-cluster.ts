@@ -87,7 +87,7 @@ try {
   process.env["KUBECONFIG"] = server.kubeconfig;
   process.env["METALLB_NAMESPACE"] = NAMESPACE;
   await create(MANIFEST);
-  await kubectl(["apply", "-f", join(import.meta.dirname, "../../crds/")]);
+  await kubectl(["apply", "-f", join(import.meta.dirname, "../../charts/herald/definitions/")]);
   await kubectl(["wait", "--for=condition=Established", "--timeout=4m", "crd", "--all"]);
   await create(POOLS);
   process.stdout.write(`${JSON.stringify(await attack(server))}\n`);
