@@ -52,7 +52,7 @@ beforeAll(async () => {
     requestTimeoutMs: PATIENCE_MS,
   });
   await shell.run(
-    `kubectl create --validate=false --filename crds/ --filename -
+    `kubectl create --validate=false --filename charts/herald/definitions/ --filename -
     kubectl wait --for=condition=Established --timeout=4m crds --all`,
     JSON.stringify(CALICOS_CRD),
   );
