@@ -9,7 +9,7 @@ import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
 import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
-import { nameCluster, openCluster } from "../cluster/open-cluster.ts";
+import { openCluster } from "../cluster/open-cluster.ts";
 import { type EnvironmentRead, environmentReader } from "../cluster/read-environment.ts";
 import { selectedReport, show } from "../cluster/show.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
@@ -32,19 +32,13 @@ export const doctorCommand = buildCommand<OverviewFlags, [], CliContext>({
   async func(flags) {
     const cluster = await openCluster(this, flags);
     const readEnvironment = environmentReader(cluster.client, this.clock);
-    let isNamed = false;
     await show(cluster, flags, async (view) => {
       const read = await readEnvironment(view.snapshot);
       const report = await selectedReport(cluster, flags, {
         ...view,
         environment: read.environment,
       });
-      const result = diagnose(report, read, view);
-      if (!isNamed && hasCommand(report, result)) {
-        nameCluster(cluster);
-        isNamed = true;
-      }
-      return result;
+      return diagnose(report, read, view);
     });
   },
   parameters: {
@@ -60,14 +54,6 @@ export const doctorCommand = buildCommand<OverviewFlags, [], CliContext>({
       "2 if the cluster can't be read.",
   },
 });
-
-/** JSON and YAML also have the commands of problems that the text lists under their cause. */
-function hasCommand({ problems }: ClusterReport, { blocks }: Result): boolean {
-  return (
-    blocks.some(({ kind }) => kind === "command") ||
-    problems.some(({ command }) => command !== undefined)
-  );
-}
 
 function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterView): Result {
   const { problems, singleNodeServices } = report;

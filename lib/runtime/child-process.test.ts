@@ -20,6 +20,12 @@ test("a program that hangs is an error", async () => {
   await expect(result).rejects.toThrow("no result within 0.01 s");
 });
 
+test("a pause of the parent doesn't count against a child that has answered", async () => {
+  const result = runProgram({ command: "echo", args: ["answer"], timeoutMs: 1_000 });
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+  expect(await result).toBe("answer\n");
+});
+
 describe.runIf(process.platform === "linux")("the parent gets an error, and keeps running,", () => {
   test("if it has too many open files", async () => {
     const options = { entry: new URL("file:///unused"), input: "", timeoutMs: PATIENCE_MS };

@@ -8,11 +8,11 @@
  * answers, but isn't ready: see `readiness-check.ts`.
  */
 import type { Timer } from "../../runtime/clock.ts";
+import { stallTolerantTimer } from "../../runtime/stall-tolerant-timer.ts";
 import { RELIST_AFTER_MS } from "../client.ts";
 import type { Connection } from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
 import { ReadinessCheck, type ReadinessCheckOptions } from "./readiness-check.ts";
-import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 
 /**
  * A ping is late after this time, and a second connection is dialed (milliseconds). With less time,

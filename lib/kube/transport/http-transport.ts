@@ -8,6 +8,7 @@ import { pageUrl } from "../../documentation.ts";
 import { messageOf } from "../../error-message.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Logger } from "../../runtime/log.ts";
+import { stallTolerantTimer } from "../../runtime/stall-tolerant-timer.ts";
 import { isOutage, isUnauthorized, KubeError } from "../client.ts";
 import { ConnectionManager } from "./connection-manager.ts";
 import {
@@ -17,7 +18,6 @@ import {
   StaleConnection,
 } from "./connection.ts";
 import { dial } from "./dial.ts";
-import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 import { loadCredentials, type DialTarget } from "./target.ts";
 
 /**

@@ -5,9 +5,9 @@
  */
 import type { Clock } from "../../runtime/clock.ts";
 import type { Logger } from "../../runtime/log.ts";
+import { stallTolerantTimer } from "../../runtime/stall-tolerant-timer.ts";
 import type { Connection } from "./connection.ts";
 import type { DialOptions } from "./dial.ts";
-import { stallTolerantTimer } from "./stall-tolerant-timer.ts";
 
 /**
  * Longest time between two checks (milliseconds). That's 1,920 requests a day. With a longer time,

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../runtime/clock.ts";
+import type { Clock, Timer } from "./clock.ts";
 
 /**
  * The number of steps of a timer. The event loop runs at least this many iterations before the
@@ -9,8 +9,8 @@ const STEPS = 10;
 
 /**
  * A timer that waits in several steps, so that a stall of this process uses up only one of them.
- * Otherwise, a process with little CPU time would blame the API server for responses that it hasn't
- * read yet.
+ * Otherwise, a process with little CPU time would blame a server or a child process for answers
+ * that it hasn't read yet.
  */
 export function stallTolerantTimer(clock: Clock, ms: number, callback: () => void): Timer {
   const wait = (steps: number): Timer =>
