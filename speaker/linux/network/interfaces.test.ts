@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { PATIENCE_MS } from "../../../test/patience.ts";
-import { setReceiveBuffer } from "../libc.ts";
+import { PollSet, setReceiveBuffer } from "../libc.ts";
 import { createPoller } from "../poll.ts";
 import { FakeInterfaceMonitor } from "./interfaces-fake.ts";
 import { type InterfaceMonitor, type Link, watchInterfaces } from "./interfaces.ts";
@@ -254,6 +254,31 @@ describe.skipIf(why !== undefined)(
         expect(links.map(({ name }) => name)).not.toContain("gone0");
         expect(links.flatMap((link) => link.addresses ?? [])).toEqual([]);
       } finally {
+        close();
+      }
+    });
+
+    test("if events are lost during every dump, it tries again without a further event", () => {
+      const { close } = open();
+      const { wait } = PollSet.prototype;
+      const added: string[] = [];
+      // A part of the dump fills the small queue, so the kernel drops the event for this address.
+      const spy = vi.spyOn(PollSet.prototype, "wait");
+      spy.mockImplementation(function (this: PollSet, timeoutMs) {
+        const address = `10.9.0.${added.length + 1}`;
+        pair.ip(pair.speaker, "address", "add", address, "dev", "eth0");
+        added.push(address);
+        return wait.call(this, timeoutMs);
+      });
+      try {
+        setReceiveBuffer(monitor.fd, 1);
+        monitor.refresh();
+        spy.mockRestore();
+        while (new PollSet([monitor.fd]).wait(0).length > 0) monitor.update();
+        const known = monitor.links().flatMap((link) => link.addresses ?? []);
+        expect(known.map(({ address }) => address)).toEqual(expect.arrayContaining(added));
+      } finally {
+        spy.mockRestore();
         close();
       }
     });

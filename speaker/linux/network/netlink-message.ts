@@ -27,6 +27,7 @@ const ROUTE_HEADER_LENGTH = 12;
 const ATTRIBUTE_HEADER_LENGTH = 4;
 const ALIGNMENT = 4;
 
+const NLMSG_NOOP = 1;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const NLMSG_OVERRUN = 4;
@@ -40,6 +41,7 @@ const RTM_NEWROUTE = 24;
 const RTM_GETROUTE = 26;
 /** The flag that marks a message as a request to the kernel. */
 const NLM_F_REQUEST = 0x001;
+const NLM_F_ACK = 0x004;
 /** Flags of a request for everything (NLM_F_ROOT and NLM_F_MATCH). */
 const NLM_F_DUMP = 0x300;
 /** The kernel sets this flag if the list changed during the dump. */
@@ -99,6 +101,16 @@ export function encodeLinkDumpRequest(sequence: number, order: ByteOrder): Uint8
 /** Requests all addresses. Shape: 24 bytes. */
 export function encodeAddressDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
   return encodeDumpRequest(RTM_GETADDR, ADDRESS_HEADER_LENGTH, sequence, order);
+}
+
+/** Requests nothing but an acknowledgment. Shape: 16 bytes. */
+export function encodeAckRequest(order: ByteOrder): Uint8Array {
+  const writer = new ByteWriter(HEADER_LENGTH, order).u32(HEADER_LENGTH).u16(NLMSG_NOOP);
+  return writer
+    .u16(NLM_F_REQUEST | NLM_F_ACK)
+    .u32(0)
+    .u32(0)
+    .finish();
 }
 
 /** Requests a full list. The body has only zeros, which select all families (AF_UNSPEC). */
