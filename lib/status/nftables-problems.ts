@@ -58,7 +58,8 @@ export function describeNftablesProblem(
  * @param detail the first line of an error of `runProgram`
  */
 function nftAdvice(detail: string, modules: string): string {
-  if (/^(spawn |ended by SIGKILL|no result within)/.test(detail)) return `${CHECK_POD_LIMITS}.`;
+  const limits = /^(spawn |ended by SIGKILL|no result within)|open files|allocate memory/;
+  if (limits.test(detail)) return `${CHECK_POD_LIMITS}.`;
   if (detail.startsWith("ended by SIG")) {
     return "Please report this crash as a bug, with the output of `nft --version` on the node.";
   }

@@ -365,7 +365,7 @@ describe("loop", () => {
 
   test("ends without the permission to open sockets", () => {
     openError = new SysError({ code: "EPERM", syscall: "socket" });
-    expect(start).toThrow("EPERM");
+    expect(start).toThrow(/a socket on eth0 .*EPERM.* Check that/);
   });
 
   test("a send that fails because the link went down is counted, not fatal", () => {

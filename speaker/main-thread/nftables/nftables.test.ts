@@ -34,6 +34,12 @@ test.runIf(process.platform === "linux")(
   },
 );
 
+test("if nft runs out of files, the warning doesn't blame NET_ADMIN", () => {
+  const detail = "Unable to initialize Netlink socket: Too many open files in system";
+  const problem = { feature: "answerPing", reason: "NftablesFailed", detail } as const;
+  expect(describeNftablesProblem("node1", problem).nextStep).toContain("file descriptors");
+});
+
 test.each([
   ["SEGV", /report this crash/],
   ["KILL", /enough memory/],
