@@ -154,6 +154,7 @@ describe.skipIf(!hasHelm)(
         "{limits: {cpu: null, memory: 1Gi}}",
         { limits: { memory: "1Gi" }, requests: { cpu: "25m" } },
       ],
+      ["{requests: {example.com/a: null}}", { requests: { cpu: "25m", memory: "128Mi" } }],
       ["{requests: {memory: 20Mi}}", { requests: { cpu: "25m", memory: "20Mi" } }],
     ])("get a default request only for what %s leaves open", (resources, expected) => {
       const objects = renderedObjects({ values: `controller: {resources: ${resources}}` });

@@ -6,9 +6,11 @@ A default applies only if the user set neither a request nor a limit, so it neve
 */}}
 {{- define "herald.resources" -}}
 {{- $resources := .values.resources | default dict | deepCopy -}}
-{{- /* Helm can pass on a limit that is null. Kubernetes would take it for 0, and refuse any request as too high. */ -}}
-{{- range $name, $limit := $resources.limits -}}
-{{- if kindIs "invalid" $limit }}{{ $_ := unset $resources.limits $name }}{{ end -}}
+{{- /* Helm can pass on a limit or a request that is null, which Kubernetes would take for 0. */ -}}
+{{- range $quantities := list $resources.limits $resources.requests -}}
+{{- range $name, $quantity := $quantities -}}
+{{- if kindIs "invalid" $quantity }}{{ $_ := unset $quantities $name }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{- $requests := $resources.requests | default dict -}}
 {{- range $name, $default := .requests -}}
