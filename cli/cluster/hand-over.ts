@@ -3,11 +3,15 @@
  * node of the Services for a while.
  */
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
+import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
+import { listOf } from "../../lib/diagnosis/wording.ts";
+import { messageOf } from "../../lib/error-message.ts";
 import { serviceL2Statuses, services as serviceType, splitKey } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus } from "../../lib/status/parse-statuses.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { Block } from "../output/blocks.ts";
+import { commandLinesFor } from "../output/cluster-commands.ts";
 import { renderFor } from "../output/print.ts";
 import type { Cluster } from "./open-cluster.ts";
 
@@ -53,18 +57,20 @@ export async function isConfirmed(context: CliContext, what: readonly Block[]): 
  * Returns false if it doesn't in time. Afterwards, each Service has the preferred node that it had
  * before, unless a move with `pins` has worked.
  *
- * @throws CliError if the user interrupts the handover
+ * @throws CliError if the user interrupts the handover, or a Service stays pinned
  */
 export function handOver(move: HandOverRequest, cluster: Cluster): Promise<boolean> {
   return cluster.context.catchInterrupt(async (signal) => {
     let isMoved = false;
+    const pinned = new Set<string>();
     try {
-      for (const key of move.services) await prefer(key, move.to, cluster);
+      for (const key of move.services) {
+        await prefer(key, move.to, cluster);
+        pinned.add(key);
+      }
       isMoved = (await hasMoved(move, cluster, signal)) && !signal.aborted;
     } finally {
-      for (const key of isMoved && move.pins === true ? [] : move.services) {
-        await prefer(key, cluster.view.services.get(key)?.info.preferredNode ?? null, cluster);
-      }
+      if (!isMoved || move.pins !== true) await restore(move, pinned, cluster);
     }
     if (!signal.aborted) return isMoved;
     throw new CliError(
@@ -72,6 +78,34 @@ export function handOver(move: HandOverRequest, cluster: Cluster): Promise<boole
         "before, but the address may have moved. To find out, run 'kubectl herald services'.",
     );
   });
+}
+
+/**
+ * Gives each Service the preferred node that it had before. A request that has failed may still
+ * have changed its Service, so this isn't limited to `pinned`.
+ *
+ * @throws CliError if one of `pinned` stays pinned
+ */
+async function restore(
+  { services, to }: HandOverRequest,
+  pinned: ReadonlySet<string>,
+  cluster: Cluster,
+): Promise<void> {
+  const failures = new Map<string, unknown>();
+  for (const key of services) {
+    const before = cluster.view.services.get(key)?.info.preferredNode ?? null;
+    await prefer(key, before, cluster).catch((error: unknown) => {
+      if (pinned.has(key)) failures.set(key, error);
+    });
+  }
+  if (failures.size === 0) return;
+  const keys = [...failures.keys()];
+  const [cause] = failures.values();
+  throw new CliError(
+    `The address of ${listOf(keys)} is still pinned to ${to}, because a request failed ` +
+      `(${messageOf(cause)}). When kubectl works again, unpin it:`,
+    { cause, commands: commandLinesFor(cluster.flags, keys.map(unpinCommand)) },
+  );
 }
 
 async function hasMoved(

@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { findHomeDir } from "@kubernetes/client-node/dist/config.js";
-import { loadAll } from "js-yaml";
+import { boolYaml11Tag, CORE_SCHEMA, loadAll } from "js-yaml";
 import * as v from "valibot";
 import { messageOf } from "../../lib/error-message.ts";
 import { environment } from "../../lib/runtime/process.ts";
@@ -22,27 +22,31 @@ const list = <T extends v.GenericSchema>(
   item: T,
 ): v.NullishSchema<v.ArraySchema<T, undefined>, []> => v.nullish(v.array(item), []);
 
-const CLUSTER = v.object({
+/** Our parser takes a merge key for an unknown field, so the merged fields would be lost. */
+const object = <T extends v.ObjectEntries>(fields: T): v.ObjectSchema<T, undefined> =>
+  v.object({ ...fields, "<<": v.optional(v.never()) }) as v.ObjectSchema<T, undefined>;
+
+const CLUSTER = object({
   server: text,
   "tls-server-name": text,
   "insecure-skip-tls-verify": flag,
   "certificate-authority": text,
   "certificate-authority-data": text,
   "proxy-url": text,
-  extensions: list(v.object({ name: text, extension: v.optional(v.unknown()) })),
+  extensions: list(object({ name: text, extension: v.optional(v.unknown()) })),
 });
 
-const EXEC = v.object({
+const EXEC = object({
   apiVersion: text,
   command: text,
   args: list(v.string()),
-  env: list(v.object({ name: text, value: text })),
+  env: list(object({ name: text, value: text })),
   installHint: text,
   provideClusterInfo: flag,
   interactiveMode: text,
 });
 
-const USER = v.object({
+const USER = object({
   "client-certificate": text,
   "client-certificate-data": text,
   "client-key": text,
@@ -56,19 +60,19 @@ const USER = v.object({
   "as-groups": list(v.string()),
   "as-user-extra": v.nullish(v.record(v.string(), v.unknown()), {}),
   "auth-provider": v.nullish(
-    v.object({ name: text, config: v.nullish(v.object({ "id-token": text }), {}) }),
+    object({ name: text, config: v.nullish(object({ "id-token": text }), {}) }),
   ),
   exec: v.nullish(EXEC),
 });
 
-const CONTEXT = v.object({ cluster: text, user: text, namespace: text });
+const CONTEXT = object({ cluster: text, user: text, namespace: text });
 
 /** The format of a kubeconfig file: tools/clientcmd/api/v1/types.go in client-go. */
-const KUBECONFIG = v.object({
+const KUBECONFIG = object({
   "current-context": text,
-  contexts: list(v.object({ name: text, context: v.nullish(CONTEXT, {}) })),
-  clusters: list(v.object({ name: text, cluster: v.nullish(CLUSTER, {}) })),
-  users: list(v.object({ name: text, user: v.nullish(USER, {}) })),
+  contexts: list(object({ name: text, context: v.nullish(CONTEXT, {}) })),
+  clusters: list(object({ name: text, cluster: v.nullish(CLUSTER, {}) })),
+  users: list(object({ name: text, user: v.nullish(USER, {}) })),
 });
 
 type Kubeconfig = v.InferOutput<typeof KUBECONFIG>;
@@ -141,8 +145,8 @@ export async function readContext(
 /** The files that kubectl reads, whether they exist or not. */
 export function pathsOf({ kubeconfig }: ConnectionFlags): string[] {
   if (kubeconfig) return [kubeconfig];
-  const listed = environment()["KUBECONFIG"];
-  if (!listed) return [join(findHomeDir() ?? "", ".kube", "config")];
+  const { KUBECONFIG: listed, HOME = "" } = environment();
+  if (!listed) return [join(findHomeDir() ?? HOME, ".kube", "config")];
   return [...new Set(listed.split(delimiter))].filter((path) => path !== "");
 }
 
@@ -172,7 +176,7 @@ function readKubeconfig(path: string, { isRequired }: { readonly isRequired: boo
 }
 
 /**
- * kubectl's YAML parser accepts more than ours, such as duplicate keys, `yes` for true, and UTF-16.
+ * kubectl's YAML parser accepts more than ours, such as duplicate keys, merge keys, and UTF-16.
  * So kubectl converts each file that ours refuses to JSON.
  */
 async function parseFile(
@@ -193,13 +197,12 @@ async function parseFile(
 }
 
 function parse(content: string): Kubeconfig {
-  const [document] = loadAll(content);
-  // Our parser takes a merge key for an unknown field, so the merged fields would be lost.
-  if (JSON.stringify(document ?? {}).includes('"<<":')) {
-    throw new Error("a merge key (<<) works only with kubectl in your PATH");
-  }
+  const [document] = loadAll(content, { schema: CORE_SCHEMA.withTags(boolYaml11Tag) });
   const { success, output, issues } = v.safeParse(KUBECONFIG, document ?? {});
   if (success) return output;
   // The issue's own message would quote the value, which can be a secret.
-  throw new Error(`${v.getDotPath(issues[0]) ?? "its content"} has the wrong type`);
+  const path = v.getDotPath(issues[0]) ?? "its content";
+  throw new Error(
+    `${path} ${path.endsWith("<<") ? "needs kubectl in PATH" : "has the wrong type"}`,
+  );
 }

@@ -1,7 +1,8 @@
 /** The two kinds of login that a kubeconfig can have: a credential plugin, and OIDC. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { basename, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { basename, delimiter, isAbsolute, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { OpenIDConnectAuth } from "@kubernetes/client-node/dist/oidc_auth.js";
 import { load } from "js-yaml";
@@ -16,6 +17,11 @@ import { type ContextEntry, type ExecConfig, readContext, type UserEntry } from 
  * be enough to enter a device code in a browser, for which kubelogin waits as long.
  */
 const UNATTENDED_TIMEOUT_MS = 180_000;
+/**
+ * The time before a failed login runs again. Each retry of each watch would otherwise start one,
+ * and print a new device code.
+ */
+const RETRY_MS = 60_000;
 
 /** What a login needs from outside. */
 export interface LoginTools extends Pick<CliContext, "clock" | "kubectl" | "progress"> {
@@ -57,31 +63,48 @@ const EXEC_CREDENTIAL = v.object({
  * run one too, but hides what it prints or asks.
  */
 export function execLogin(options: ExecOptions, tools: LoginTools): () => Promise<Identity> {
-  let last: { readonly identity: Identity; readonly expiresMs: number } | undefined;
-  return async () => {
-    if (last !== undefined && tools.clock.wallMs() < last.expiresMs) return last.identity;
+  const { clock } = tools;
+  let identity: Promise<Identity> | undefined;
+  let expiresMs = 0;
+  const logIn = async (): Promise<Identity> => {
     try {
-      last = parseCredential(await runExec(options, tools));
-      return last.identity;
+      const credential = parseCredential(await runExec(options, tools));
+      expiresMs = credential.expiresMs;
+      return credential.identity;
     } catch (error) {
-      const { exec, user } = options;
-      const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
-      const advice = (isMissing && exec.installHint) || "Check it with 'kubectl get nodes'.";
-      throw new Error(
-        `The exec command "${exec.command}" didn't log in the user "${user.name}": ` +
-          `${isMissing ? "it isn't installed" : messageOf(error)}. ` +
-          advice.replaceAll(/\s+/g, " "),
-        { cause: error },
-      );
+      expiresMs = clock.wallMs() + RETRY_MS;
+      throw new Error(describeFailure(options, error), { cause: error });
     }
+  };
+  return () => {
+    if (identity === undefined || clock.wallMs() >= expiresMs) identity = logIn();
+    return identity;
   };
 }
 
+function describeFailure({ exec, user }: ExecOptions, error: unknown): string {
+  const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
+  const advice = (isMissing && exec.installHint) || "Check it with 'kubectl get nodes'.";
+  return (
+    `The exec command "${exec.command}" didn't log in the user "${user.name}": ` +
+    `${isMissing ? "it isn't installed" : messageOf(error)}. ${advice.replaceAll(/\s+/g, " ")}`
+  );
+}
+
+/** Finds the program as kubectl does. Node.js would search the PATH that `exec.env` can set. */
+function programOf({ exec: { command, env }, user }: ExecOptions): string {
+  if (basename(command) !== command) return resolve(user.directory, command);
+  if (!env.some(({ name }) => name === "PATH")) return command;
+  const directories = (environment()["PATH"] ?? "").split(delimiter).filter(isAbsolute);
+  return directories.map((each) => resolve(each, command)).find(existsSync) ?? command;
+}
+
 async function runExec(
-  { exec, user, clusterInfo }: ExecOptions,
-  { hasTerminal, progress }: LoginTools,
+  options: ExecOptions,
+  { clock, hasTerminal, progress }: LoginTools,
 ): Promise<string> {
-  const { apiVersion, command, args, interactiveMode } = exec;
+  const { exec, clusterInfo } = options;
+  const { apiVersion, args, interactiveMode } = exec;
   if (interactiveMode === "Always" && !hasTerminal) {
     throw new Error("its interactiveMode is Always, but standard input isn't a terminal");
   }
@@ -94,22 +117,23 @@ async function runExec(
   };
   // A spinner would overwrite what the credential plugin prints.
   progress(undefined);
-  const path = basename(command) === command ? command : resolve(user.directory, command);
-  const signal = hasTerminal ? undefined : AbortSignal.timeout(UNATTENDED_TIMEOUT_MS);
-  const child = spawn(path, args, {
+  const timeout = new AbortController();
+  const child = spawn(programOf(options), args, {
     env,
     stdio: [interactive ? "inherit" : "ignore", "pipe", "inherit"],
-    signal,
+    signal: timeout.signal,
     killSignal: "SIGKILL",
   });
+  const timer = hasTerminal ? undefined : clock.after(UNATTENDED_TIMEOUT_MS, () => timeout.abort());
   try {
     const [[code], output] = await Promise.all([once(child, "close"), text(child.stdout)]);
     if (code !== 0) throw new Error(`it ended with ${child.signalCode ?? `exit code ${code}`}`);
     return output;
   } catch (error) {
-    if (signal?.aborted !== true) throw error;
+    if (!timeout.signal.aborted) throw error;
     throw new Error(`it took over ${UNATTENDED_TIMEOUT_MS / 1000} s`, { cause: error });
   } finally {
+    timer?.cancel();
     // A child of the credential plugin can keep the pipe open.
     child.stdout.destroy();
   }

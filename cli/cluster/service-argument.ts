@@ -9,7 +9,7 @@ import { keyOf, services } from "../../lib/kube/objects.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";
-import { commandFor } from "../output/cluster-commands.ts";
+import { commandLinesFor } from "../output/cluster-commands.ts";
 import type { Cluster } from "./open-cluster.ts";
 
 /** The positional argument that names a Service. Like kubectl, it accepts the prefix "svc/". */
@@ -36,8 +36,9 @@ export function findServices(argument: string, { flags, namespace, view }: Clust
   if (found.length > 0) return found;
   if (namesakes.length === 0 || exists(key, view)) {
     const problems = reportOf(view).problems.filter((problem) => isAbout(key, problem));
-    const commands = problems.flatMap(
-      ({ command }) => (command && commandFor(flags, command)) ?? [],
+    const commands = commandLinesFor(
+      flags,
+      problems.flatMap(({ command }) => command ?? []),
     );
     throw new CliError(explainUnmanagedService(key, view, problems), { commands });
   }

@@ -142,6 +142,24 @@ describe("kubectl herald move", () => {
     });
   });
 
+  test("says so if the Service stays pinned", async () => {
+    const client = new FakeKubeClient();
+    const interrupt = new AbortController();
+    const meanwhile = (): void => {
+      if (preferredOf(client) === undefined || interrupt.signal.aborted) return;
+      const error = new KubeError({ code: 401, reason: "Unauthorized", message: "Unauthorized" });
+      client.failNext({ verb: "patch", error });
+      interrupt.abort();
+    };
+    const options = { client, meanwhile, interrupt: interrupt.signal };
+    expect(await herald("move web node2 -y --context a", {}, options)).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(
+        /still pinned to node2.*\n  kubectl --context a annotate service web/,
+      ),
+    });
+  });
+
   test("says which permission is missing", async () => {
     const client = new FakeKubeClient();
     client.failNext({

@@ -15,7 +15,7 @@ import { clusterAliases, type ClusterFlags, clusterFlags } from "../input/cluste
 import { toggle } from "../input/flags.ts";
 import { nodeArgument } from "../input/node-argument.ts";
 import { command, paragraph } from "../output/blocks.ts";
-import { commandFor } from "../output/cluster-commands.ts";
+import { commandLinesFor } from "../output/cluster-commands.ts";
 import { print, withProgress } from "../output/print.ts";
 
 interface MoveFlags extends ClusterFlags {
@@ -36,7 +36,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     const plan = planMove(view, key, to, flags.pin);
     const finish = (moved: boolean, message: string, commands: readonly string[] = []): void => {
       const exitCode = moved || plan.kind === "done" ? 0 : PROBLEMS_FOUND;
-      const lines = [message, ...commands.flatMap((text) => commandFor(flags, text) ?? [])];
+      const lines = [message, ...commandLinesFor(flags, commands)];
       print(this, flags, {
         data: { service: key, to, moved, message: lines.join("\n") },
         blocks: [paragraph(message), ...commands.map((text) => command(text, "  "))],

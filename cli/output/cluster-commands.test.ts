@@ -92,7 +92,10 @@ test("says why a command isn't shown", async () => {
   expect(out).toContain("can't be quoted safely");
 });
 
-test("doctor names the cluster only if it prints a command", async () => {
-  expect((await herald("doctor", UNREADY)).err).toBe(NAMES_CLUSTER);
-  expect((await herald("doctor")).err).toBe("");
-});
+test.each(["doctor", "doctor -o json", "status", "explain web"])(
+  "%s names the cluster only if it prints a command for it",
+  async (words) => {
+    expect((await herald(words, UNREADY)).err).toBe(NAMES_CLUSTER);
+    expect((await herald(words)).err).toBe("");
+  },
+);

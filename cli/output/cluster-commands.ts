@@ -27,6 +27,11 @@ export function commandFor(flags: ConnectionFlags, command: string): string | un
   return result !== command && words.includes(undefined) ? undefined : result;
 }
 
+/** Adds the flags to each command of a message, or says why it isn't shown. */
+export function commandLinesFor(flags: ConnectionFlags, commands: readonly string[]): string[] {
+  return commands.map((command) => commandFor(flags, command) ?? NO_COMMAND);
+}
+
 /** Adds the flags to each command among the blocks, or says why it isn't shown. */
 export function blocksFor(flags: ConnectionFlags, blocks: readonly Block[]): Block[] {
   return blocks.map((block) => {

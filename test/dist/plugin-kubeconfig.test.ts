@@ -24,6 +24,7 @@ interface Case {
   readonly files: Readonly<Record<string, string | Buffer | object>>;
   /** KUBECONFIG. By default, it lists those of the files "a" and "b" that exist. */
   readonly listed?: string;
+  readonly env?: Readonly<Record<string, string>>;
   readonly flags?: readonly string[];
   /** Whether the plugin needs kubectl in its PATH. Otherwise, it doesn't get one. */
   readonly needsKubectl?: boolean;
@@ -121,6 +122,29 @@ const SAME: [what: string, request: string, Case][] = [
     },
   ],
   [
+    "a boolean of YAML 1.1",
+    "test Bearer test",
+    {
+      files: {
+        a: dump(withCluster({ "insecure-skip-tls-verify": true }).files["a"]).replace(
+          "true",
+          "yes",
+        ),
+      },
+    },
+  ],
+  [
+    "a PATH for the login, which doesn't choose its program",
+    "test Bearer own",
+    {
+      files: {
+        ...withUser(exec("login", { env: [{ name: "PATH", value: "other" }] })).files,
+        login: login({ token: "own" }),
+        "other/login": login({ token: "other" }),
+      },
+    },
+  ],
+  [
     "relative paths, which start at the file of their entry",
     "test Bearer from-file alice",
     {
@@ -204,6 +228,7 @@ const SAME: [what: string, request: string, Case][] = [
 /** Each case has what the plugin must say, and whether kubectl supports what the plugin doesn't. */
 const REFUSED: [message: RegExp, Case, kubectlWorks?: true][] = [
   [/There is none at .*config\. .* --kubeconfig/, { files: {} }],
+  [/There is none at \/missing/, { files: { ".kube/config": TEST }, env: { HOME: "/missing" } }],
   [/Can't read missing: ENOENT/, { files: { a: TEST }, flags: ["--kubeconfig=missing"] }],
   [/no current-context/, { files: { a: { ...TEST, "current-context": "" } } }],
   [/no context "typo"/, { files: { a: TEST }, flags: ["--context=typo"] }],
@@ -262,7 +287,8 @@ interface Run {
   readonly stderr: string;
 }
 
-async function runBoth({ files, listed, flags = [], needsKubectl }: Case): Promise<[Run, Run]> {
+async function runBoth(situation: Case): Promise<[Run, Run]> {
+  const { files, listed, flags = [], needsKubectl } = situation;
   const home = mkdtempSync(join(directory, "home-"));
   for (const [name, content] of Object.entries(files)) {
     const path = join(home, name);
@@ -276,6 +302,7 @@ async function runBoth({ files, listed, flags = [], needsKubectl }: Case): Promi
     // Without a context, kubectl tries this server, which would otherwise be localhost:8080.
     KUBERNETES_MASTER: "http://127.0.0.1:1",
     PATH: needsKubectl === true ? dirname(kubectl ?? "") : home,
+    ...situation.env,
   };
   const run = async (program: string, args: readonly string[]): Promise<Run> => {
     seen.clear();

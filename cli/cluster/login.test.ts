@@ -1,0 +1,60 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import type { UserEntry } from "./kubeconfig.ts";
+import { execLogin, type Identity } from "./login.ts";
+
+/** A login that ends when the user has created the file. */
+const WAITS = `until [ -e "$0" ]; do sleep 0.05; done; echo '{status: {token: late}}'`;
+
+let clock: FakeClock;
+let file: string;
+
+beforeEach(() => {
+  clock = new FakeClock();
+  file = join(mkdtempSync(join(tmpdir(), "herald-login-")), "file");
+});
+
+afterEach(() => rmSync(join(file, ".."), { recursive: true }));
+
+/** A login that runs this shell script, in which $0 is the path of a file that doesn't exist. */
+function loginBy(script: string, hasTerminal: boolean): () => Promise<Identity> {
+  const exec = {
+    apiVersion: "client.authentication.k8s.io/v1",
+    command: "sh",
+    args: ["-c", script, file],
+    env: [],
+    installHint: "",
+    provideClusterInfo: false,
+    interactiveMode: "Never",
+  };
+  return execLogin(
+    { exec, user: { name: "alice" } as UserEntry, clusterInfo: () => ({}) },
+    { clock, hasTerminal, progress: () => {}, kubectl: async () => "" },
+  );
+}
+
+test("in a terminal, a login can take any time", async () => {
+  const identity = loginBy(WAITS, true)();
+  await clock.advance(3_600_000);
+  writeFileSync(file, "");
+  expect(await identity).toEqual({ token: "late" });
+});
+
+test("without a terminal, a login that never ends is an error", async () => {
+  const failure = loginBy(WAITS, false)().catch(String);
+  await clock.advance(180_000);
+  expect(await failure).toContain("it took over 180 s");
+});
+
+test("a login that has failed runs again only after a minute", async () => {
+  const logIn = loginBy('printf run >>"$0"; exit 1', false);
+  await expect(logIn()).rejects.toThrow("exit code 1");
+  await expect(logIn()).rejects.toThrow("exit code 1");
+  expect(readFileSync(file, "utf8")).toBe("run");
+  await clock.advance(60_000);
+  await expect(logIn()).rejects.toThrow("exit code 1");
+  expect(readFileSync(file, "utf8")).toBe("runrun");
+});
