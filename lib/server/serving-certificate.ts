@@ -59,9 +59,7 @@ export async function watchCertificate({
       // A failure that repeats is logged only once. The last good certificate stays in use.
       if (reason !== problem) {
         const effect =
-          served === undefined
-            ? "The metrics port stays closed"
-            : "Herald keeps using the last one";
+          served === undefined ? "Metrics stay off" : "Herald keeps using the last one";
         const until = folder === undefined ? "Herald has created another one" : "you replace it";
         log.error("servingCertificateUnusable", {
           msg: `The certificate can't be used: ${reason}. ${effect} until ${until}`,

@@ -95,33 +95,29 @@ export type NetlinkMessage =
 
 /** Requests all links. Shape: 32 bytes. */
 export function encodeLinkDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
-  return encodeDumpRequest(RTM_GETLINK, LINK_HEADER_LENGTH, sequence, order);
+  return encodeRequest(RTM_GETLINK, LINK_HEADER_LENGTH, sequence, order);
 }
 
 /** Requests all addresses. Shape: 24 bytes. */
 export function encodeAddressDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
-  return encodeDumpRequest(RTM_GETADDR, ADDRESS_HEADER_LENGTH, sequence, order);
+  return encodeRequest(RTM_GETADDR, ADDRESS_HEADER_LENGTH, sequence, order);
 }
 
 /** Requests nothing but an acknowledgment. Shape: 16 bytes. */
 export function encodeAckRequest(order: ByteOrder): Uint8Array {
-  const writer = new ByteWriter(HEADER_LENGTH, order).u32(HEADER_LENGTH).u16(NLMSG_NOOP);
-  return writer
-    .u16(NLM_F_REQUEST | NLM_F_ACK)
-    .u32(0)
-    .u32(0)
-    .finish();
+  return encodeRequest(NLMSG_NOOP, 0, 0, order, NLM_F_ACK);
 }
 
-/** Requests a full list. The body has only zeros, which select all families (AF_UNSPEC). */
-function encodeDumpRequest(
+/** By default, requests a full list. The zeros of the body select all families (AF_UNSPEC). */
+function encodeRequest(
   type: number,
   bodyLength: number,
   sequence: number,
   order: ByteOrder,
+  flag = NLM_F_DUMP,
 ): Uint8Array {
   const length = HEADER_LENGTH + bodyLength;
-  const flags = NLM_F_REQUEST | NLM_F_DUMP;
+  const flags = NLM_F_REQUEST | flag;
   const writer = new ByteWriter(length, order);
   writer.u32(length).u16(type).u16(flags).u32(sequence).u32(0);
   return writer.bytes(new Uint8Array(bodyLength)).finish();
