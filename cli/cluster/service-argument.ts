@@ -10,7 +10,7 @@ import { type CliContext, CliError } from "../context.ts";
 import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";
 import { commandLinesFor } from "../output/cluster-commands.ts";
-import type { Cluster } from "./open-cluster.ts";
+import { type Cluster, nameCluster } from "./open-cluster.ts";
 
 /** The positional argument that names a Service. Like kubectl, it accepts the prefix "svc/". */
 export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
@@ -26,7 +26,8 @@ export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
  *
  * @throws CliError if there is none
  */
-export function findServices(argument: string, { flags, namespace, view }: Cluster): string[] {
+export function findServices(argument: string, cluster: Cluster): string[] {
+  const { flags, namespace, view } = cluster;
   const key = argument.includes("/") ? argument : `${namespace}/${argument}`;
   const namesakes = [...view.services.keys()].filter((each) => each.endsWith(`/${argument}`));
   const found = [...view.services.values()]
@@ -36,10 +37,9 @@ export function findServices(argument: string, { flags, namespace, view }: Clust
   if (found.length > 0) return found;
   if (namesakes.length === 0 || exists(key, view)) {
     const problems = reportOf(view).problems.filter((problem) => isAbout(key, problem));
-    const commands = commandLinesFor(
-      flags,
-      problems.flatMap(({ command }) => command ?? []),
-    );
+    const fixes = problems.flatMap(({ command }) => command ?? []);
+    if (fixes.length > 0) nameCluster(cluster);
+    const commands = commandLinesFor(flags, fixes);
     throw new CliError(explainUnmanagedService(key, view, problems), { commands });
   }
   const flagsToTry = namesakes.map((each) => `-n ${each.split("/", 1).join()}`);

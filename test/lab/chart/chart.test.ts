@@ -190,7 +190,7 @@ describeOnLab("the chart on Kubernetes 1.30", OPTIONS, (lab) => {
 
   async function doctor(): Promise<string> {
     const { stdout, stderr } = await lab().herald(["doctor"]);
-    assert.equal(stderr, "");
+    assert.match(stderr, /^(Using the context .*\n)?$/);
     return stdout.replaceAll(/\n +/g, " ");
   }
 
