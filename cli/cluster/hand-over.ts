@@ -6,13 +6,14 @@ import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
 import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { messageOf } from "../../lib/error-message.ts";
+import { isUnanswered } from "../../lib/kube/client.ts";
 import { serviceL2Statuses, services as serviceType, splitKey } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus } from "../../lib/status/parse-statuses.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { Block } from "../output/blocks.ts";
 import { commandLinesFor } from "../output/cluster-commands.ts";
-import { renderFor } from "../output/print.ts";
+import { note, renderFor } from "../output/print.ts";
 import type { Cluster } from "./open-cluster.ts";
 
 /**
@@ -25,6 +26,8 @@ const TIMEOUT_MS = 30_000;
  * time makes the command wait after the VIP has moved.
  */
 const POLL_MS = 200;
+
+const UNDOING = "Removing the pin first. If you press Ctrl+C again, the Service can stay pinned.";
 
 /** A request to move the VIPs of some Services to the node `to`. */
 export interface HandOverRequest {
@@ -63,10 +66,15 @@ export function handOver(move: HandOverRequest, cluster: Cluster): Promise<boole
   return cluster.context.catchInterrupt(async (signal) => {
     let isMoved = false;
     const pinned = new Set<string>();
+    signal.addEventListener("abort", () => note(cluster.context, UNDOING));
     try {
       for (const key of move.services) {
-        await prefer(key, move.to, cluster);
         pinned.add(key);
+        await prefer(key, move.to, cluster).catch((error: unknown) => {
+          // A request without a response can still have changed the Service.
+          if (!isUnanswered(error)) pinned.delete(key);
+          throw error;
+        });
       }
       isMoved = (await hasMoved(move, cluster, signal)) && !signal.aborted;
     } finally {
@@ -81,10 +89,9 @@ export function handOver(move: HandOverRequest, cluster: Cluster): Promise<boole
 }
 
 /**
- * Gives each Service the preferred node that it had before. A request that has failed may still
- * have changed its Service, so this isn't limited to `pinned`.
+ * Gives each Service the preferred node that it had before.
  *
- * @throws CliError if one of `pinned` stays pinned
+ * @throws CliError if that fails for one of `pinned`, the Services that the move may have changed
  */
 async function restore(
   { services, to }: HandOverRequest,
@@ -102,7 +109,7 @@ async function restore(
   const keys = [...failures.keys()];
   const [cause] = failures.values();
   throw new CliError(
-    `The address of ${listOf(keys)} is still pinned to ${to}, because a request failed ` +
+    `The address of ${listOf(keys)} may still be pinned to ${to}, because a request failed ` +
       `(${messageOf(cause)}). When kubectl works again, unpin it:`,
     { cause, commands: commandLinesFor(cluster.flags, keys.map(unpinCommand)) },
   );

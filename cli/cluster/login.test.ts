@@ -49,12 +49,11 @@ test("without a terminal, a login that never ends is an error", async () => {
   expect(await failure).toContain("it took over 180 s");
 });
 
-test("a login that has failed runs again only after a minute", async () => {
+test("a login that has failed twice runs again only after a minute", async () => {
   const logIn = loginBy('printf run >>"$0"; exit 1', false);
-  await expect(logIn()).rejects.toThrow("exit code 1");
-  await expect(logIn()).rejects.toThrow("exit code 1");
-  expect(readFileSync(file, "utf8")).toBe("run");
+  for (let calls = 0; calls < 3; calls++) await expect(logIn()).rejects.toThrow("exit code 1");
+  expect(readFileSync(file, "utf8")).toBe("runrun");
   await clock.advance(60_000);
   await expect(logIn()).rejects.toThrow("exit code 1");
-  expect(readFileSync(file, "utf8")).toBe("runrun");
+  expect(readFileSync(file, "utf8")).toBe("runrunrun");
 });

@@ -18,8 +18,9 @@ import { type ContextEntry, type ExecConfig, readContext, type UserEntry } from 
  */
 const UNATTENDED_TIMEOUT_MS = 180_000;
 /**
- * The time before a failed login runs again. Each retry of each watch would otherwise start one,
- * and print a new device code.
+ * The pause after a login has failed twice. Each retry of each watch would otherwise start one, and
+ * print a new device code. After one failure, there is no pause, so that a move can still be
+ * undone.
  */
 const RETRY_MS = 60_000;
 
@@ -66,13 +67,16 @@ export function execLogin(options: ExecOptions, tools: LoginTools): () => Promis
   const { clock } = tools;
   let identity: Promise<Identity> | undefined;
   let expiresMs = 0;
+  let failures = 0;
   const logIn = async (): Promise<Identity> => {
     try {
       const credential = parseCredential(await runExec(options, tools));
       expiresMs = credential.expiresMs;
+      failures = 0;
       return credential.identity;
     } catch (error) {
-      expiresMs = clock.wallMs() + RETRY_MS;
+      failures += 1;
+      expiresMs = failures === 1 ? 0 : clock.wallMs() + RETRY_MS;
       throw new Error(describeFailure(options, error), { cause: error });
     }
   };

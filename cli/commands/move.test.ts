@@ -155,9 +155,21 @@ describe("kubectl herald move", () => {
     expect(await herald("move web node2 -y --context a", {}, options)).toMatchObject({
       code: 2,
       err: expect.stringMatching(
-        /still pinned to node2.*\n  kubectl --context a annotate service web/,
+        /C again.*\n.*may still be pinned to node2.*\n  kubectl --context a annotate/,
       ),
     });
+  });
+
+  test.each([
+    [0, true],
+    [403, false],
+  ])("if each patch fails with %i, warns of a pin: %s", async (code, warns) => {
+    const client = new FakeKubeClient();
+    const error = new KubeError({ code, reason: "Failed", message: "failed" });
+    client.failNext({ verb: "patch", error });
+    client.failNext({ verb: "patch", error });
+    const { err } = await herald("move web node2 -y", {}, { client });
+    expect(err.includes("may still be pinned")).toBe(warns);
   });
 
   test("says which permission is missing", async () => {
