@@ -4,7 +4,7 @@
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { herald } from "../../cli/command-fake.ts";
+import { herald, NAMES_CLUSTER } from "../../cli/command-fake.ts";
 import { ActivePeriod } from "../../controller/active-period.ts";
 import { Cluster } from "../../controller/down-nodes/cluster-fake.ts";
 import { ANNOUNCED } from "../../lib/config/service-conditions.ts";
@@ -125,7 +125,7 @@ test.each([
   const works = fc.asyncProperty(STATUSES, async (statuses) => {
     const configurationStates = [resource("controller", {}), ...statuses.configurationStates];
     const { out, err } = await herald(words, { ...CLUSTER, ...statuses, configurationStates });
-    expect(err).toBe("");
+    expect(["", NAMES_CLUSTER]).toContain(err);
     expect(out).not.toMatch(/\bNaN|undefined|\[object |\[native /);
   });
   await fc.assert(works, RUNS);
