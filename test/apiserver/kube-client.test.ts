@@ -124,7 +124,8 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
       await recorder.flush();
       const { items } = await client.list(events, {
         namespace: "default",
-        fieldSelector: `involvedObject.name=${name}`,
+        // Just after its start, the API server can record an event of its own about the Service.
+        fieldSelector: `involvedObject.name=${name},reason=${body.reason}`,
       });
       expect(
         Object.fromEntries(items.map(({ involvedObject, count }) => [involvedObject.kind, count])),
