@@ -52,7 +52,8 @@ function dualStack(policy: "Cluster" | "Local", addresses: readonly string[]): s
 }
 
 const OPTIONS = {
-  name: "draining",
+  // The name is in the kubeconfig's path, which `doctor` prints, so it must not be "draining".
+  name: "drain",
   nodes: 3,
   nodeGraceSeconds: 3600,
   herald: {
