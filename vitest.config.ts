@@ -41,6 +41,7 @@ const FILES = {
     "test/chart/without-helm.test.ts",
     "test/commands.test.ts",
     "test/crds/crds.test.ts",
+    "test/dist/plugin-kubeconfig.test.ts",
     "test/image/image.test.ts",
     "test/netns/newer-nft.test.ts",
     "test/ports/ports.test.ts",
