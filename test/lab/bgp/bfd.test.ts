@@ -8,6 +8,7 @@ import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
+import { nodeNamed } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { patch, sessions } from "./resources.ts";
@@ -24,6 +25,20 @@ const SERVICE = "192.168.10.0";
  * session of a static neighbor, and FRR 10.3 refuses BGP while that session is down.
  */
 const STATIC_NODE3 = "router bgp 64513\n neighbor 172.20.0.13 peer-group nodes\nexit\n";
+/** An iBGP session of node2 over a second link, and the router's commands for it. */
+const LATE_PEER = {
+  apiVersion: "metallb.io/v1beta2",
+  kind: "BGPPeer",
+  metadata: { name: "late", namespace: "metallb-system" },
+  spec: {
+    myASN: 64513,
+    peerASN: 64513,
+    peerAddress: "10.50.0.1",
+    bfdProfile: "fast",
+    nodeSelectors: [nodeNamed("node2")],
+  },
+};
+const LATE_NEIGHBOR = ["neighbor 10.50.0.12 remote-as 64513", "neighbor 10.50.0.12 bfd"];
 const NODE_ADDRESSES = ["172.20.0.11", "172.20.0.12", "172.20.0.13"];
 /** A Node.js option that blocks a speaker's main thread for 4 of every 5 seconds. */
 const BUSY_MAIN_THREAD = `--import=data:text/javascript,${encodeURIComponent(`
@@ -86,7 +101,40 @@ describe.skipIf(reason !== undefined)(
 
         test("sessions with FRR and BIRD come up", () => expectAllNodes());
 
-        test("a busy main thread doesn't look like a failure", async () => {
+        // It runs during the next test, which mostly waits.
+        test.concurrent("an iBGP session comes up if the link to its router is late", async ({
+          onTestFinished,
+        }) => {
+          const run = async (host: string, command: string): Promise<string> => {
+            const { code, stdout, stderr } = await lab().exec(host, ["sh", "-ec", command]);
+            assert.equal(code, 0, stderr);
+            return stdout;
+          };
+          onTestFinished(async () => {
+            await run(CLIENT, "ip link delete late");
+            await lab().kubectl(["delete", "bgppeer/late", "-n", "metallb-system"]);
+            await frr.run("configure terminal", "router bgp 64513", "no neighbor 10.50.0.12");
+          });
+          const peer = `peer name late netns ${lab().namespace("node2")}`;
+          await run(
+            CLIENT,
+            `ip link add late type veth ${peer}; ip address add 10.50.0.1/24 dev late`,
+          );
+          await run("node2", "ip address add 10.50.0.12/24 dev late; ip link set late up");
+          await lab().apply(JSON.stringify(LATE_PEER));
+          await eventually(async () => assert.match(await run("node2", "ss -lun"), /:4784 /), {
+            ...WITHIN,
+            what: "a multihop session, because the interface has no carrier",
+          });
+          await run(CLIENT, "ip link set late up");
+          await frr.run("configure terminal", "router bgp 64513", ...LATE_NEIGHBOR);
+          await eventually(
+            async () => assert.match(await frr.show("bfd peers brief"), /10\.50\.0\.12 +up/),
+            { ...WITHIN, what: "BFD over the late link" },
+          );
+        });
+
+        test.concurrent("a busy main thread doesn't look like a failure", async () => {
           // FRR now reports a failure after a silence of 3 seconds. A shorter time would also
           // measure how busy this machine is.
           await patch(lab(), "bfdprofile/fast", { spec: { transmitInterval: 1000 } });
