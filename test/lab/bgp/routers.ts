@@ -1,5 +1,5 @@
 /** Runs Debian's FRR and BIRD on a host of the lab. */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Lab } from "../../../lab/lab.ts";
@@ -9,6 +9,12 @@ import { pageBlocks } from "../page-commands.ts";
 
 const FRR_PROGRAMS = "/usr/lib/frr";
 const FRR_DAEMONS = ["zebra", "bfdd", "bgpd"] as const;
+/**
+ * The prefix of a daemon's command. AppArmor 5 has profiles for bgpd and bfdd that allow only FRR's
+ * default paths, and not the directories of the option -N.
+ */
+const UNCONFINED =
+  spawnSync("aa-enabled").status === 0 ? ["aa-exec", "-p", "unconfined", "--"] : [];
 
 /** Why the tests with routers must be skipped; undefined when they can run. */
 export function whyNoRouters(): string | undefined {
@@ -111,7 +117,7 @@ export class Frr {
     const output = join(this.#lab.logFolder, `frr-${daemon}-output.log`);
     const redirect = ["sh", "-c", 'exec "$@" >"$0" 2>&1', output];
     const options = ["-N", this.#name, "-d", "-A", "127.0.0.1", "--log", `file:${log}`];
-    const argv = [...redirect, join(FRR_PROGRAMS, daemon), ...options];
+    const argv = [...redirect, ...UNCONFINED, join(FRR_PROGRAMS, daemon), ...options];
     const { code, stderr } = await this.#lab.exec(this.#host, argv);
     if (code === 0) return;
     const said = existsSync(output) ? readFileSync(output, "utf8") : "";
