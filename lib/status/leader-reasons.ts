@@ -1,4 +1,4 @@
-/** Explains why a node is the leader of a VIP, for events and for `kubectl herald`. */
+/** Explains why a node is the leader of a VIP, for `kubectl herald`. */
 
 import type { LeaderChange } from "./speaker-status.ts";
 

@@ -278,9 +278,15 @@ describe("Speaker and the other speakers", () => {
       moves: [{ from: "node2", reason: "LeaderDead", services }],
     });
     expect(writes() - before).toBe(2);
-    expect(api.peekAll(events).map(({ message }) => message)).toContainEqual(
-      expect.stringMatching(/Failed over from another node\.$/),
-    );
+    const moved = `s${addresses.indexOf(moving[0] ?? "")}`;
+    const said = api
+      .peekAll(events)
+      .filter(
+        ({ involvedObject, source }) => involvedObject.name === moved && source?.host === "node1",
+      );
+    expect(said.map(({ message }) => message)).toEqual([
+      'announcing from node "node1" with protocol "layer2"',
+    ]);
   });
 
   test("counts and logs only nodes that still have a speaker as away or unreachable", async () => {

@@ -23,14 +23,15 @@ export class ServiceEvents {
     this.#services = services;
   }
 
-  /** Records that the node has started to announce the Service. `cause` says why its VIP moved. */
-  nodeAssigned(key: string, protocol: "layer2" | "bgp", cause?: string): void {
-    const node = JSON.stringify(this.#node);
-    const announcing = `announcing from node ${node} with protocol "${protocol}"`;
+  /**
+   * Records that the node has started to announce the Service. Add nothing to the message, because
+   * programs that route floating IPs accept only this exact text.
+   */
+  nodeAssigned(key: string, protocol: "layer2" | "bgp"): void {
     this.#record(key, {
       type: "Normal",
       reason: "nodeAssigned",
-      message: cause === undefined ? announcing : `${announcing}. ${cause}`,
+      message: `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"`,
     });
   }
 

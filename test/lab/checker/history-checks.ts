@@ -13,7 +13,10 @@ export interface ReportedDeath {
 /** Where Herald reports failovers. The plugin shows the same history as the map. */
 const FAILOVER_SOURCES = ["the Events", "the map"] as const;
 
-/** A report that a VIP has failed over to a node. */
+/**
+ * A report that a VIP has failed over to a node. An Event gives no reason, so it can also mean a
+ * handover, or a leader that resumes after a restart of its speaker.
+ */
 export interface ReportedFailover {
   readonly vip: string;
   readonly to: string;
@@ -59,12 +62,14 @@ function checkDeaths({ deaths, marks }: ReportedHistory, truth: TrueHistory): st
 
 function checkFailovers({ failovers }: ReportedHistory, truth: TrueHistory): string[] {
   const { cachedNodes, poweredOff } = truth;
-  const invented = failovers.filter(
-    ({ vip, to }) => cachedNodes.get(vip)?.slice(1).includes(to) === false,
-  );
+  const invented = failovers.filter(({ vip, to, source }) => {
+    const nodes = cachedNodes.get(vip)?.slice(source === "the Events" ? 0 : 1);
+    return nodes?.includes(to) === false;
+  });
+  const toOthers = failovers.filter(({ vip, to }) => to !== cachedNodes.get(vip)?.[0]);
   const hasLostLeader = cachedNodes.values().some(([first = ""]) => poweredOff.includes(first));
   const silent = FAILOVER_SOURCES.filter(
-    (source) => hasLostLeader && !failovers.some((each) => each.source === source),
+    (source) => hasLostLeader && !toOthers.some((each) => each.source === source),
   );
   return [
     ...invented.map(

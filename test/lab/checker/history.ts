@@ -102,7 +102,7 @@ export class HistoryWatch {
       .filter(({ isFailover, at }) => isFailover && this.#isRecent(at))
       .flatMap(({ moves }) => moves.map((move) => ({ ...move, source: "the map" as const })));
     const inEvents = events.flatMap(({ involvedObject: { namespace, name }, message = "" }) => {
-      const to = /^announcing from node "([^"]+)".* Failed over/.exec(message)?.[1];
+      const to = /^announcing from node "([^"]+)" with protocol "layer2"$/.exec(message)?.[1];
       const service = `${namespace}/${name}`;
       return to === undefined ? [] : { service, to, source: "the Events" as const };
     });
