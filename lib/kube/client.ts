@@ -24,14 +24,17 @@ export class KubeError extends Error {
    * - "Silent": nothing arrived for so long that the watch may have missed anything.
    */
   readonly reason: string;
-  /** The value of the Retry-After header, if there was one. */
+  /** The wait that the server asks for, in the Retry-After header or in its Status object. */
   readonly retryAfterSeconds: number | undefined;
+  /** Whether the Retry-After header has asked for that wait. */
+  readonly hasRetryAfterHeader: boolean;
 
   constructor(options: {
     code: number;
     reason: string;
     message: string;
     retryAfterSeconds?: number | undefined;
+    hasRetryAfterHeader?: boolean;
     /** The error that this one replaces. */
     cause?: unknown;
   }) {
@@ -39,6 +42,7 @@ export class KubeError extends Error {
     this.code = options.code;
     this.reason = options.reason;
     this.retryAfterSeconds = options.retryAfterSeconds;
+    this.hasRetryAfterHeader = options.hasRetryAfterHeader ?? false;
   }
 }
 

@@ -1,5 +1,5 @@
 import { getEventListeners } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { FakeClock } from "../../runtime/clock-fake.ts";
 import { type Clock, systemClock } from "../../runtime/clock.ts";
 import type { KubeClient } from "../client.ts";
 import { nodes } from "../objects.ts";
-import { createKubeClient, loadKubeConfig } from "./http-client.ts";
+import { createKubeClient, type KubeClientOptions, loadKubeConfig } from "./http-client.ts";
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
@@ -22,7 +22,7 @@ afterEach(() => {
 /** A client of a server that answers with `handler`. */
 async function connect(
   handler: Handler,
-  options: { clock?: Clock; authProvider?: object; watchIdleMs?: number } = {},
+  options: Partial<KubeClientOptions> & { authProvider?: object } = {},
 ): Promise<KubeClient> {
   const server = createServer(handler);
   await new Promise<void>((resolve) => {
@@ -37,8 +37,8 @@ async function connect(
       ? { name: "u", token: "secret" }
       : { name: "u", authProvider: options.authProvider },
   );
-  const { clock = new FakeClock(), watchIdleMs = 150_000 } = options;
-  const client = createKubeClient({ kubeConfig, userAgent: "test/1", clock, watchIdleMs });
+  const { clock = new FakeClock() } = options;
+  const client = createKubeClient({ ...options, kubeConfig, userAgent: "test/1", clock });
   cleanups.push(() => {
     client.close();
     server.closeAllConnections();
@@ -118,6 +118,47 @@ describe("HTTP client", () => {
       message: "slow down",
       retryAfterSeconds: 7,
     });
+  });
+
+  test.each([
+    { what: "is repeated until 5 s are over", retryAfter: "2", waits: [2_000, 2_000] },
+    { what: "can wait all 5 s at once", retryAfter: "5", waits: [5_000] },
+    { what: "always has a pause", retryAfter: "0", waits: [1_000, 1_000, 1_000, 1_000, 1_000] },
+    { what: "fails at once if the wait is too long", retryAfter: "6", waits: [] },
+    { what: "isn't repeated without the header", waits: [] },
+    { what: "isn't repeated after a 503", retryAfter: "1", code: 503, waits: [] },
+    { what: "isn't repeated by default", retryAfter: "1", options: {}, waits: [] },
+  ])("a throttled request $what", async (row) => {
+    const { retryAfter, code = 429, options = { retryThrottledMs: 5_000 } } = row;
+    // On this clock, each wait of up to 5 s is over at once, and longer timers never fire.
+    const waits: number[] = [];
+    let requests = 0;
+    const clock: Clock = {
+      now: () => waits.reduce((sum, ms) => sum + ms, 0),
+      wallMs: () => 0,
+      after(ms, callback) {
+        if (requests > waits.length && ms <= 5_000) {
+          waits.push(ms);
+          queueMicrotask(callback);
+        }
+        return { cancel() {} };
+      },
+    };
+    const headers = retryAfter === undefined ? {} : { "retry-after": retryAfter };
+    const client = await connect(
+      (_request, response) => {
+        requests += 1;
+        answer(response, code, { details: { retryAfterSeconds: 1 } }, headers);
+      },
+      { ...options, clock, pingIntervalMs: 60_000 },
+    );
+    await expect(client.patch(nodes, { name: "n" }, {})).rejects.toMatchObject({ code });
+    expect([waits, requests]).toEqual([row.waits, row.waits.length + 1]);
+  });
+
+  test.each([302, 503])("an error %i without a body names its status", async (code) => {
+    const client = await connect((_request, response) => answer(response, code, ""));
+    await expect(client.get(nodes, { name: "n" })).rejects.toThrow(`HTTP ${code}`);
   });
 
   test("an error with a proxy's HTML page", async () => {
@@ -321,3 +362,21 @@ test("the error about a kubeconfig with invalid YAML doesn't quote its token", (
   writeFileSync(file, "users:\n- name: a\n  user:\n    token: secret\n   x: [\n");
   expect(() => loadKubeConfig({ file })).toThrow(/^bad indentation of a mapping entry \(5:4\)$/);
 });
+
+const TOKEN_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+
+test.skipIf(existsSync(TOKEN_FILE))(
+  "in a pod without a token, an error names the file",
+  async () => {
+    cleanups.push(() => vi.unstubAllEnvs());
+    vi.stubEnv("KUBECONFIG", undefined);
+    vi.stubEnv("KUBERNETES_SERVICE_HOST", "127.0.0.1");
+    vi.stubEnv("KUBERNETES_SERVICE_PORT", "1");
+    const client = createKubeClient({
+      kubeConfig: loadKubeConfig(),
+      userAgent: "",
+      clock: new FakeClock(),
+    });
+    await expect(client.probe(PATIENCE_MS)).rejects.toThrow(`there is no token file ${TOKEN_FILE}`);
+  },
+);

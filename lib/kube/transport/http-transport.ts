@@ -291,16 +291,14 @@ export function statusError(response: {
   } catch {
     status = { message: text.slice(0, 500).trim() };
   }
-  const seconds =
-    retryAfter !== undefined && /^\d+$/.test(retryAfter)
-      ? Number(retryAfter)
-      : status.details?.retryAfterSeconds;
+  const hasRetryAfterHeader = /^\d+$/.test(retryAfter ?? "");
   const reason = status.reason ?? http.STATUS_CODES[code]?.replaceAll(" ", "") ?? "Unknown";
   return new KubeError({
     code,
     reason,
-    message: status.message ?? `HTTP ${code}`,
-    retryAfterSeconds: seconds,
+    message: status.message || `HTTP ${code}`,
+    retryAfterSeconds: hasRetryAfterHeader ? Number(retryAfter) : status.details?.retryAfterSeconds,
+    hasRetryAfterHeader,
   });
 }
 

@@ -53,10 +53,10 @@ export async function loadCredentials(
 ): Promise<Credentials> {
   const cluster = kubeConfig.getCurrentCluster();
   if (cluster === null) throw new Error("the kubeconfig names no current cluster");
+  const token = readTokenFile(kubeConfig);
   const applied: https.RequestOptions = {};
   await kubeConfig.applyToHTTPSOptions(applied);
   const headers = requestHeaders(applied, userAgent);
-  const token = readTokenFile(kubeConfig);
   if (token !== undefined) headers["authorization"] = `Bearer ${token}`;
   const server = new URL(cluster.server);
   const { agent } = applied;
