@@ -87,7 +87,13 @@ export async function herald(
   const context: CliContext = {
     process: program,
     clock,
-    connect: async () => ({ client, cluster: "test", server: SERVER, namespace: "default" }),
+    connect: async () => ({
+      client,
+      cluster: "test",
+      server: SERVER,
+      namespace: "default",
+      exactFlags: {},
+    }),
     prompt,
     progress: (text) => options.progress?.push(text),
     catchInterrupt: (work) => work(options.interrupt ?? new AbortController().signal),

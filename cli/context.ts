@@ -12,6 +12,11 @@ export interface Connection {
   readonly cluster: string;
   /** The URL of the API server. */
   readonly server: string;
+  /**
+   * The flags that choose this cluster in another terminal, whatever its directory and its current
+   * context. They lack --kubeconfig if the context needs several files, and are empty in a pod.
+   */
+  readonly exactFlags: ConnectionFlags;
 }
 
 /** The values of the flags --kubeconfig and --context, which choose the cluster. */

@@ -6,8 +6,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
 import { isIP } from "node:net";
-import { resolve } from "node:path";
-import { createSecureContext } from "node:tls";
+import { dirname, resolve } from "node:path";
+import { createSecureContext, getCACertificates, setDefaultCACertificates } from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { messageOf } from "../../lib/error-message.ts";
 import { environment } from "../../lib/runtime/process.ts";
@@ -34,15 +34,15 @@ const EXEC_EXTENSION = "client.authentication.k8s.io/exec";
 export async function loadUserKubeConfig(
   flags: ConnectionFlags,
   tools: LoginTools,
-): Promise<KubeConfig> {
+): Promise<{ readonly kubeConfig: KubeConfig; readonly exactFlags: ConnectionFlags }> {
   const context = await readContext(flags, tools.kubectl);
-  if (context === undefined) return loadServiceAccount(flags);
+  if (context === undefined) return { kubeConfig: loadServiceAccount(flags), exactFlags: {} };
   const server = serverOf(context.cluster);
   const credentials = credentialsOf(context, server, { flags, tools });
   const kubeConfig = new ContextConfig(context, server, credentials);
   // Log in now, because a request that fails is sent again, which would repeat a failed login.
   await kubeConfig.applyToHTTPSOptions({});
-  return kubeConfig;
+  return { kubeConfig, exactFlags: { kubeconfig: context.file, context: context.name } };
 }
 
 /** In a pod, kubectl uses the pod's service account if no context is set. */
@@ -149,6 +149,10 @@ function credentialsOf(
       `It has no user "${context.userName}". Correct the user of the context "${context.name}".`,
     );
   }
+  if (readPem(cluster, "certificate-authority") === undefined) {
+    // kubectl then trusts the system's CAs. By itself, Node.js trusts only its built-in list.
+    setDefaultCACertificates([...getCACertificates(), ...getCACertificates("system")]);
+  }
   const logIn = user && loginOf({ ...context, user }, flags, tools);
   return async () => {
     const ca = readPem(cluster, "certificate-authority");
@@ -237,7 +241,7 @@ function readPem<Field extends "certificate-authority" | "client-certificate" | 
 
 function readField<Field extends string>(entry: EntryWith<NoInfer<Field>>, field: Field): string {
   try {
-    return readFileSync(resolve(entry.directory, entry[field]), "utf8");
+    return readFileSync(resolve(dirname(entry.file), entry[field]), "utf8");
   } catch (error) {
     const message = `Can't read the ${field} of "${entry.name}": ${messageOf(error)}.`;
     throw new Error(message, { cause: error });

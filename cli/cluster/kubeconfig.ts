@@ -4,7 +4,7 @@
  * test/dist/plugin-kubeconfig.test.ts compares the result with kubectl's.
  */
 import { readFileSync } from "node:fs";
-import { delimiter, dirname, join, resolve } from "node:path";
+import { delimiter, join, resolve } from "node:path";
 import { findHomeDir } from "@kubernetes/client-node/dist/config.js";
 import { boolYaml11Tag, CORE_SCHEMA, loadAll } from "js-yaml";
 import * as v from "valibot";
@@ -80,7 +80,8 @@ type Kubeconfig = v.InferOutput<typeof KUBECONFIG>;
 /** Where an entry is. Relative paths in the entry start at the directory of its file. */
 export interface Origin {
   readonly name: string;
-  readonly directory: string;
+  /** The absolute path of the file. */
+  readonly file: string;
 }
 
 /** A cluster of a kubeconfig. Each field that the file doesn't set is empty. */
@@ -99,6 +100,8 @@ export interface ContextEntry {
   /** Undefined if no file has the user, whom a server without TLS doesn't need. */
   readonly user: UserEntry | undefined;
   readonly userName: string;
+  /** The absolute path of the file that provides the context, its cluster, and its user, if any. */
+  readonly file: string | undefined;
 }
 
 /**
@@ -120,7 +123,7 @@ export async function readContext(
   const name = flags.context || current.find((each) => each !== "");
   if (name === undefined) return undefined;
 
-  const context = findEntry(files, (file) => file.contexts, name)?.context;
+  const { context, file: path } = findEntry(files, (file) => file.contexts, name) ?? {};
   if (context === undefined) {
     throw new Error(
       `It has no context "${name}". To list the contexts, run 'kubectl config get-contexts'.`,
@@ -136,9 +139,10 @@ export async function readContext(
   return {
     name,
     namespace: context.namespace,
-    cluster: { ...cluster.cluster, name: cluster.name, directory: cluster.directory },
-    user: user && { ...user.user, name: user.name, directory: user.directory },
+    cluster: { ...cluster.cluster, name: cluster.name, file: cluster.file },
+    user: user && { ...user.user, name: user.name, file: user.file },
     userName: context.user,
+    file: cluster.file === path && (user ?? cluster).file === path ? path : undefined,
   };
 }
 
@@ -161,7 +165,7 @@ function findEntry<Entry extends { readonly name: string }>(
     if (second !== undefined) {
       throw new Error(`A list in ${path} has two entries named "${name}". Rename one.`);
     }
-    if (entry !== undefined) return { ...entry, directory: resolve(dirname(path)) };
+    if (entry !== undefined) return { ...entry, file: resolve(path) };
   }
   return undefined;
 }

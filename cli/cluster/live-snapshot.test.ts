@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { snapshotWith } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { resource, snapshotWith } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { explainCluster } from "../../lib/diagnosis/summary/report-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
@@ -43,20 +43,41 @@ test("follows the cluster, and notices when the API server doesn't answer", asyn
   await stopped;
 });
 
-test("starts with the CRDs of MetalLB, which lack the BGP sessions", async () => {
-  const client = new FakeKubeClient();
+const NOT_FOUND = new KubeError({ code: 404, reason: "NotFound", message: "x" });
+
+/** Starts a snapshot, and expects that it has listed everything after a moment. */
+async function start(client: FakeKubeClient): Promise<{ live: LiveSnapshot; clock: FakeClock }> {
   const clock = new FakeClock();
-  client.failNext({
-    plural: "bgpsessionstates",
-    times: Infinity,
-    error: new KubeError({ code: 404, reason: "NotFound", message: "x" }),
-  });
   const live = new LiveSnapshot({ client, clock, namespace: "metallb-system" });
   let hasStarted = false;
   void live.start().then(() => (hasStarted = true));
+  await clock.advance(100);
+  expect(hasStarted).toBe(true);
+  return { live, clock };
+}
+
+test.each(["bgpSessions", "configurationStates", "l2Statuses"] as const)(
+  "without their CRD, %s count as empty until it's installed",
+  async (name) => {
+    const { type } = SNAPSHOT_SOURCES[name];
+    const client = new FakeKubeClient();
+    client.put<KubeObject>(type, resource("late", {}));
+    client.failNext({ plural: type.plural, times: 4, error: NOT_FOUND });
+    const { live, clock } = await start(client);
+    const { version } = live;
+    await clock.advance(15_000);
+    expect([live.read()[name], live.isConnected, live.version]).toEqual([[], true, version]);
+    await clock.advance(10_000);
+    expect(live.read()[name]).toHaveLength(1);
+  },
+);
+
+test.each([403, 404, 500])("isn't connected if only a watch fails with %i", async (code) => {
+  const client = new FakeKubeClient();
+  const { live, clock } = await start(client);
+  const error = new KubeError({ code, reason: "x", message: "x" });
+  client.failNext({ verb: "watch", plural: "speakerstatuses", times: Infinity, error });
+  client.endWatches();
   await clock.advance(5_000);
-  expect([hasStarted, live.isConnected]).toEqual([true, true]);
-  const stopped = live.stop();
-  await clock.advance(5_000);
-  await stopped;
+  expect(live.isConnected).toBe(false);
 });

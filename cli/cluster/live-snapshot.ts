@@ -6,18 +6,19 @@ import {
   type SnapshotLists,
 } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { ApiFreshness } from "../../lib/kube/api-freshness.ts";
-import type { KubeClient } from "../../lib/kube/client.ts";
+import { isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import type { KubeObject } from "../../lib/kube/objects.ts";
-import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
+import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 
-/**
- * The longest time for which `start` waits for the optional kinds. Clusters with MetalLB's CRDs
- * don't have them, so their informers never sync there, and each start takes this much longer.
- */
-const OPTIONAL_WITHIN_MS = 1_000;
+/** While a login takes longer than this, the snapshot counts as out of date. */
+const LOGIN_WITHIN_MS = 10_000;
+/** Time between two checks whether a missing CRD has been installed. */
+const MISSING_KIND_MS = 5_000;
+/** The resource version of the empty list that stands for a missing kind. */
+const MISSING = "missing";
 
 /** What a `LiveSnapshot` needs to watch a cluster. */
 export interface LiveSnapshotOptions {
@@ -25,6 +26,8 @@ export interface LiveSnapshotOptions {
   readonly clock: Clock;
   /** Herald's own namespace. */
   readonly namespace: string;
+  /** Called when an object or `isConnected` has changed. */
+  readonly onChange?: () => void;
 }
 
 /** A snapshot that stays up to date. Call `start` and `stop` once each. */
@@ -37,10 +40,12 @@ export class LiveSnapshot {
 
   constructor(options: LiveSnapshotOptions) {
     this.#options = options;
-    const { client, clock, namespace } = options;
+    const { clock, namespace } = options;
+    const client = adapt(options.client, clock);
     const common = { client, clock, random, log: createLogger("none") };
     const onChange = (): void => {
       this.#changes += 1;
+      options.onChange?.();
       for (const wake of this.#waiting) wake();
     };
     this.#informers = new Map(
@@ -57,24 +62,15 @@ export class LiveSnapshot {
         }),
       ]),
     );
-    this.#freshness = new ApiFreshness({ ...common, informers: this.#required(), onChange });
+    const informers = [...this.#informers.values()];
+    this.#freshness = new ApiFreshness({ ...common, informers, onChange });
   }
 
   /** Starts the informers, and resolves when they have listed all objects. */
   async start(): Promise<void> {
     for (const informer of this.#informers.values()) informer.start();
     this.#freshness.start();
-    await Promise.all(this.#required().map((informer) => informer.whenSynced()));
-    await Promise.all(
-      this.#informers.values().map((informer) => informer.whenSyncedWithin(OPTIONAL_WITHIN_MS)),
-    );
-  }
-
-  /** The informers of the kinds that every cluster has. */
-  #required(): readonly Informer<KubeObject>[] {
-    return Object.entries(SNAPSHOT_SOURCES)
-      .filter(([, { isOptional }]) => isOptional !== true)
-      .flatMap(([name]) => this.#informers.get(name) ?? []);
+    await Promise.all(this.#informers.values().map((informer) => informer.whenSynced()));
   }
 
   async stop(): Promise<void> {
@@ -115,4 +111,33 @@ export class LiveSnapshot {
       at: rfc3339Seconds(this.#options.clock.wallMs()),
     };
   }
+}
+
+/**
+ * Adapts a client in two ways. A kind whose CRD is missing counts as empty, because MetalLB's CRDs
+ * lack some of Herald's. And a probe fails while it waits for a login, which can take any time.
+ */
+function adapt(client: KubeClient, clock: Clock): Pick<KubeClient, "list" | "watch" | "probe"> {
+  return {
+    list: (type, options) =>
+      client.list(type, options).catch((error: unknown) => {
+        if (!isNotFound(error)) throw error;
+        return { items: [], resourceVersion: MISSING };
+      }),
+    async *watch(type, options) {
+      if (options.resourceVersion !== MISSING) return yield* client.watch(type, options);
+      options.onOpen?.();
+      await sleep(clock, MISSING_KIND_MS, options.signal);
+      // This error makes the informer list again.
+      throw new KubeError({ code: 410, reason: "Expired", message: "the kind may exist now" });
+    },
+    probe: (timeoutMs) =>
+      new Promise((resolve, reject) => {
+        const timer = clock.after(LOGIN_WITHIN_MS, () => reject(new Error("a login is waiting")));
+        void client
+          .probe(timeoutMs)
+          .then(resolve, reject)
+          .finally(() => timer.cancel());
+      }),
+  };
 }

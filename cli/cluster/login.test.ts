@@ -20,10 +20,14 @@ beforeEach(() => {
 afterEach(() => rmSync(join(file, ".."), { recursive: true }));
 
 /** A login that runs this shell script, in which $0 is the path of a file that doesn't exist. */
-function loginBy(script: string, hasTerminal: boolean): () => Promise<Identity> {
+function loginBy(
+  script: string,
+  hasTerminal: boolean,
+  { command = "sh", isWindows = false } = {},
+): () => Promise<Identity> {
   const exec = {
     apiVersion: "client.authentication.k8s.io/v1",
-    command: "sh",
+    command,
     args: ["-c", script, file],
     env: [],
     installHint: "",
@@ -32,7 +36,7 @@ function loginBy(script: string, hasTerminal: boolean): () => Promise<Identity> 
   };
   return execLogin(
     { exec, user: { name: "alice" } as UserEntry, clusterInfo: () => ({}) },
-    { clock, hasTerminal, progress: () => {}, kubectl: async () => "" },
+    { clock, hasTerminal, isWindows, progress: () => {}, kubectl: async () => "" },
   );
 }
 
@@ -56,4 +60,9 @@ test("a login that has failed twice runs again only after a minute", async () =>
   await clock.advance(60_000);
   await expect(logIn()).rejects.toThrow("exit code 1");
   expect(readFileSync(file, "utf8")).toBe("runrunrun");
+});
+
+test.each([true, false])("only Windows gets the advice for a batch file: %s", async (isWindows) => {
+  const message = await loginBy("", false, { command: "missing-login", isWindows })().catch(String);
+  expect(message).toMatch(isWindows ? /start it with 'cmd \/c'/ : /'kubectl get nodes'\.$/);
 });

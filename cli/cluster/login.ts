@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { basename, delimiter, isAbsolute, resolve } from "node:path";
+import { basename, delimiter, dirname, isAbsolute, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { OpenIDConnectAuth } from "@kubernetes/client-node/dist/oidc_auth.js";
 import { load } from "js-yaml";
@@ -28,6 +28,7 @@ const RETRY_MS = 60_000;
 export interface LoginTools extends Pick<CliContext, "clock" | "kubectl" | "progress"> {
   /** Whether the user can answer a question on standard input. */
   readonly hasTerminal: boolean;
+  readonly isWindows: boolean;
 }
 
 /** What proves to the API server who the user is. */
@@ -77,7 +78,7 @@ export function execLogin(options: ExecOptions, tools: LoginTools): () => Promis
     } catch (error) {
       failures += 1;
       expiresMs = failures === 1 ? 0 : clock.wallMs() + RETRY_MS;
-      throw new Error(describeFailure(options, error), { cause: error });
+      throw new Error(describeFailure(options, error, tools), { cause: error });
     }
   };
   return () => {
@@ -86,18 +87,22 @@ export function execLogin(options: ExecOptions, tools: LoginTools): () => Promis
   };
 }
 
-function describeFailure({ exec, user }: ExecOptions, error: unknown): string {
-  const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
+function describeFailure({ exec, user }: ExecOptions, error: unknown, tools: LoginTools): string {
+  const { code } = error as NodeJS.ErrnoException;
+  const isMissing = code === "ENOENT";
+  // Node.js doesn't find a batch file by its bare name, and refuses to run it by its full name.
+  const mayBeBatchFile = tools.isWindows && (isMissing || code === "EINVAL");
   const advice = (isMissing && exec.installHint) || "Check it with 'kubectl get nodes'.";
   return (
     `The exec command "${exec.command}" didn't log in the user "${user.name}": ` +
-    `${isMissing ? "it isn't installed" : messageOf(error)}. ${advice.replaceAll(/\s+/g, " ")}`
+    `${isMissing ? "it isn't installed" : messageOf(error)}. ${advice.replaceAll(/\s+/g, " ")}` +
+    (mayBeBatchFile ? " If it's a batch file, start it with 'cmd /c' in your kubeconfig." : "")
   );
 }
 
 /** Finds the program as kubectl does. Node.js would search the PATH that `exec.env` can set. */
 function programOf({ exec: { command, env }, user }: ExecOptions): string {
-  if (basename(command) !== command) return resolve(user.directory, command);
+  if (basename(command) !== command) return resolve(dirname(user.file), command);
   if (!env.some(({ name }) => name === "PATH")) return command;
   const directories = (environment()["PATH"] ?? "").split(delimiter).filter(isAbsolute);
   return directories.map((each) => resolve(each, command)).find(existsSync) ?? command;

@@ -21,7 +21,7 @@ const REFRESH_MS = 10_000;
 
 const DISCONNECTED = toned(
   "warning",
-  "The API server doesn't answer, so this output can be stale.",
+  "The API server doesn't answer, or a login is waiting for you, so this output can be stale.",
 );
 const RECONNECTED = "The API server answers again.";
 
@@ -87,17 +87,20 @@ export async function* watchCluster({
   view,
 }: Cluster): AsyncGenerator<ClusterView> {
   const { clock } = context;
-  const live = new LiveSnapshot({ client, clock, namespace: view.snapshot.namespace });
-  await live.start();
   // Undefined until the first connection, so that the start isn't reported as an outage.
   let isConnected: boolean | undefined;
+  // The loop below can't warn, because the requests of its caller can wait for a login too.
+  const onChange = (): void => {
+    if (isConnected === true && !live.isConnected) note(context, DISCONNECTED);
+    if (isConnected === false && live.isConnected) note(context, RECONNECTED);
+    if (isConnected !== undefined || live.isConnected) isConnected = live.isConnected;
+  };
+  const live = new LiveSnapshot({ client, clock, namespace: view.snapshot.namespace, onChange });
+  await live.start();
   try {
     for (;;) {
       const { version } = live;
       const refreshAt = clock.now() + REFRESH_MS;
-      if (isConnected === true && !live.isConnected) note(context, DISCONNECTED);
-      if (isConnected === false && live.isConnected) note(context, RECONNECTED);
-      if (isConnected !== undefined || live.isConnected) isConnected = live.isConnected;
       yield viewOf(live.read());
       do await sleep(clock, POLL_MS);
       while (live.version === version && clock.now() < refreshAt);

@@ -170,5 +170,5 @@ export function adviceFor({ code, message }: KubeError): string {
     );
   }
   if (code === 400) return `The API server rejects the request: ${message}. Check your flags.`;
-  return `The API server returned an error: ${message}. Try again.`;
+  return `The API server returned an error: ${message.replace(/\.$/, "")}. Try again.`;
 }

@@ -9,12 +9,18 @@ const MISPLACED = { namespace: "default", name: "misplaced" };
 
 /** Starts a page that shows a misplaced pool, and returns a function that fetches its paths. */
 async function start(
-  options: Pick<LivePageOptions, "clock" | "flags"> & { readonly client: FakeKubeClient },
+  options: Pick<LivePageOptions, "clock"> & { readonly client: FakeKubeClient },
 ): Promise<(path: string) => Promise<string>> {
   options.client.put(ipAddressPools, { ...resource("", { addresses: [] }), metadata: MISPLACED });
   const files = { script: "", style: "" };
   const fixed = { files, namespace: "metallb-system", cluster: "test", port: 0 };
-  const page = await startLivePage({ ...fixed, ...options });
+  const exactFlags = { context: "staging" };
+  const page = await startLivePage({
+    ...fixed,
+    server: "https://192.0.2.1",
+    exactFlags,
+    ...options,
+  });
   onTestFinished(() => page.close());
   const { origin, hash } = new URL(page.url);
   const headers = { authorization: `Bearer ${hash.slice(1)}` };
@@ -36,7 +42,7 @@ test("gives each command the flags that chose the cluster", async () => {
   const client = new FakeKubeClient();
   client.put(nodes, node("node1"));
   client.put(services, service("web", "10.0.0.1"));
-  const get = await start({ client, clock: new FakeClock(), flags: { context: "staging" } });
+  const get = await start({ client, clock: new FakeClock() });
 
   const report = await get("/report");
   expect(report).toContain("| kubectl --context staging create");

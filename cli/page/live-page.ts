@@ -36,8 +36,10 @@ const CATCH_UP_MS = 2_000;
 export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOptions, "source"> {
   /** The name of the cluster, for the heading. */
   readonly cluster: string;
-  /** The flags that chose the cluster, for the commands on the page. */
-  readonly flags?: ConnectionFlags;
+  /** The URL of the API server, for the heading. */
+  readonly server: string;
+  /** The flags for the page's commands, which the user pastes later and into another terminal. */
+  readonly exactFlags: ConnectionFlags;
 }
 
 /**
@@ -64,9 +66,9 @@ export async function startLivePage(options: LivePageOptions): Promise<PageServe
 
 async function sourceOf(
   live: LiveSnapshot,
-  { client, clock, cluster, flags = {}, playground }: LivePageOptions,
+  { client, clock, cluster, server, exactFlags: flags, playground }: LivePageOptions,
 ): Promise<ReportSource> {
-  const fixed = { cluster, isPlayground: playground !== undefined };
+  const fixed = { cluster, server, isPlayground: playground !== undefined };
   const version = (): string => `${live.version}.${Math.floor(clock.now() / MAX_AGE_MS)}`;
   let latest: { readonly version: string; readonly view: ClusterView } | undefined;
   const readEnvironment = environmentReader(client, clock);

@@ -121,18 +121,21 @@ async function hasRoutes(lab: Lab): Promise<boolean> {
 /** Opens the live page and the API server to the user's machine, and says how to use them. */
 async function openToUser(lab: Lab, playground: LabPlayground): Promise<void> {
   const kubeConfig = loadKubeConfig({ file: labFolder(NAME).kubeconfig });
+  const ports = await receivePorts();
+  const server = new URL(forward(ports.apiServer, apiServerUrl(labFolder(NAME)))).origin;
+  const { setUp, flags } = writeUserTools({ lab, folder, server });
   const page = await startLivePage({
     files: (await buildPage()).files,
     client: createKubeClient({ kubeConfig, userAgent: "herald-playground", clock }),
     clock,
     namespace: HERALD_NAMESPACE,
     cluster: NAME,
+    server,
+    exactFlags: flags,
     port: 0,
     playground,
   });
-  const ports = await receivePorts();
   const url = forward(ports.page, page.url);
-  const server = new URL(forward(ports.apiServer, apiServerUrl(labFolder(NAME)))).origin;
   const how = HAS_SUDO
     ? "'sudo -s' in another terminal, and then this"
     : "this in another terminal";
@@ -143,7 +146,7 @@ The node is plugged in again. Now it's your turn. Open the live map, and pull a 
 
 To use kubectl, or to be the client, run ${how}:
 
-  ${writeUserTools({ lab, folder, server })}
+  ${setUp}
   kubectl get services
   kubectl herald explain web
   on-client curl 172.20.255.200

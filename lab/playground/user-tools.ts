@@ -1,6 +1,7 @@
 /** Lets the user run `kubectl`, `kubectl herald`, and `on-client` in another terminal. */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { ConnectionFlags } from "../../cli/context.ts";
 import { readToken, writeKubeconfig } from "../cluster/control-plane.ts";
 import { labFolder } from "../cluster/state.ts";
 import { CLIENT, type Lab } from "../lab.ts";
@@ -15,11 +16,16 @@ export interface UserToolsOptions {
   readonly server: string;
 }
 
-/**
- * Writes a kubeconfig and the three commands to the directory. Returns the shell command that puts
- * them into the user's environment.
- */
-export function writeUserTools({ lab, folder, server }: UserToolsOptions): string {
+/** How the user reaches the playground from another terminal. */
+export interface UserTools {
+  /** The shell command that puts the kubeconfig and the commands into the user's environment. */
+  readonly setUp: string;
+  /** The flags with which kubectl reaches the playground without that command. */
+  readonly flags: ConnectionFlags;
+}
+
+/** Writes a kubeconfig and the three commands to the directory. */
+export function writeUserTools({ lab, folder, server }: UserToolsOptions): UserTools {
   const kubeconfig = join(folder, "kubeconfig");
   const ofLab = labFolder(lab.name);
   writeKubeconfig({ folder: ofLab, path: kubeconfig, token: readToken(ofLab), server });
@@ -46,7 +52,7 @@ export function writeUserTools({ lab, folder, server }: UserToolsOptions): strin
     `PATH=${quoted(bin)}:"$PATH"`,
   ];
   writeFileSync(script, `export ${variables.join(" ")}\n`);
-  return `. ${quoted(script)}`;
+  return { setUp: `. ${quoted(script)}`, flags: { kubeconfig, context: "lab" } };
 }
 
 /** Quotes a path for the shell, if it has special characters. */

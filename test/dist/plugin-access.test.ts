@@ -106,16 +106,26 @@ test("an HTTP proxy gets an IPv6 address with its brackets", async () => {
   expect(proxiedHosts).toContain("[2001:db8::1]");
 });
 
+test.runIf(process.platform === "linux")(
+  "the system's CAs count only if the kubeconfig names no CA",
+  async () => {
+    const other = await issueCertificate({ names: ["other"] });
+    const [serverFile, otherFile] = [join(directory, "server.pem"), join(directory, "other.pem")];
+    writeFileSync(serverFile, certificate.certificatePem);
+    writeFileSync(otherFile, other.certificatePem);
+    const run = (ca: string, env: object): Promise<string> =>
+      runStatus({ token: VALID_TOKEN }, { "certificate-authority-data": btoa(ca) }, [], env);
+    expect(await run("", { SSL_CERT_FILE: serverFile })).toContain(EMPTY_CLUSTER);
+    const withExtra = { SSL_CERT_FILE: otherFile, NODE_EXTRA_CA_CERTS: serverFile };
+    expect(await run("", withExtra)).toContain(EMPTY_CLUSTER);
+    expect(await run(other.certificatePem, { SSL_CERT_FILE: serverFile })).toContain("self-signed");
+  },
+);
+
+// plugin-terminal.test.ts has a login with a credential plugin.
 describe("logins", () => {
   test("a wrong token is rejected", async () => {
     expect(await runStatus({ token: EXPIRED_TOKEN })).toContain("credentials");
-  });
-
-  test("an exec plugin provides the token", async () => {
-    const apiVersion = "client.authentication.k8s.io/v1";
-    const credential = { apiVersion, kind: "ExecCredential", status: { token: VALID_TOKEN } };
-    const exec = { apiVersion, command: "echo", args: [JSON.stringify(credential)] };
-    expect(await runStatus({ exec })).toContain(EMPTY_CLUSTER);
   });
 
   test("the oidc provider uses a valid ID token without renewing it", async () => {
@@ -140,7 +150,12 @@ describe("logins", () => {
 });
 
 /** Runs `kubectl herald status`, and returns its standard error. */
-function runStatus(user: object, cluster: object = {}, nodeArgs: string[] = []): Promise<string> {
+function runStatus(
+  user: object,
+  cluster: object = {},
+  nodeArgs: string[] = [],
+  env: object = {},
+): Promise<string> {
   const defaults = {
     server: `https://127.0.0.1:${apiPort}`,
     "certificate-authority-data": btoa(certificate.certificatePem),
@@ -157,8 +172,11 @@ function runStatus(user: object, cluster: object = {}, nodeArgs: string[] = []):
   const PATH = [dirname(kubectl ?? plugin), process.env["PATH"]].join(delimiter);
   const args = [...nodeArgs, plugin, "status", "--kubeconfig", kubeconfig];
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { env: { PATH, HOME: directory } }, (_error, _out, stderr) =>
-      resolve(stderr),
+    execFile(
+      process.execPath,
+      args,
+      { env: { ...env, PATH, HOME: directory } },
+      (_error, _out, stderr) => resolve(stderr),
     );
   });
 }

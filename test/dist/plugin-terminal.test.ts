@@ -30,6 +30,8 @@ await once(server, "listening");
 /** The values that the plugin has given the annotation. No speaker takes the VIP over. */
 let pins: unknown[] = [];
 let tokens = new Set<unknown>();
+/** Whether the next patch gets a 429. */
+let throttlesPatch = false;
 
 beforeEach(() => {
   pins = [];
@@ -82,10 +84,11 @@ describe.runIf(process.platform === "linux")("the plugin", () => {
     await expect.poll(() => pins).toEqual(["node2", null]);
   });
 
-  test("goes on with a move if nobody reads standard error", async () => {
+  test("undoes a move although nobody reads standard error, and a request gets a 429", async () => {
     const shell = start(["sh", "-c", `exec ${HERALD} move web node2 --yes`]);
     shell.stderr.destroy();
     await expect.poll(() => pins).toEqual(["node2"]);
+    throttlesPatch = true;
     shell.kill("SIGTERM");
     expect([await shell.exitCode, pins]).toEqual([2, ["node2", null]]);
   });
@@ -149,6 +152,11 @@ function start([program = "", ...args]: string[], user: object = { token: "token
 /** Serves the lists of the snapshot, and records each patch. */
 async function serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
   tokens.add(request.headers.authorization);
+  if (request.method === "PATCH" && throttlesPatch) {
+    throttlesPatch = false;
+    response.writeHead(429, { "retry-after": "1" }).end();
+    return;
+  }
   if (request.method === "PATCH") {
     const patch = (await json(request)) as { metadata: { annotations: Record<string, unknown> } };
     pins.push(patch.metadata.annotations[PIN]);

@@ -10,13 +10,14 @@ import { Time, useNow } from "./layout.tsx";
 
 interface TopBarProps {
   readonly cluster: string;
+  readonly server: string;
   readonly isLive: boolean;
   readonly query: string;
   readonly onQuery: (query: string) => void;
 }
 
-/** The bar with the cluster's name, the search field, and whether the page is live. */
-export function TopBar({ cluster, isLive, query, onQuery }: TopBarProps): JSX.Element {
+/** The bar with the cluster's name and server, the search field, and whether the page is live. */
+export function TopBar({ cluster, server, isLive, query, onQuery }: TopBarProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
     const focusOnSlash = (event: KeyboardEvent): void => {
@@ -33,7 +34,7 @@ export function TopBar({ cluster, isLive, query, onQuery }: TopBarProps): JSX.El
         <Icon name="herald" />
       </span>
       <h1>
-        Herald <span>{cluster}</span>
+        Herald <span>{cluster}</span> <span>{server}</span>
       </h1>
       <label class="search">
         <Icon name="search" />

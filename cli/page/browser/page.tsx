@@ -16,8 +16,8 @@ import { Services } from "./services.tsx";
 import { Timeline } from "./timeline.tsx";
 
 const DISCONNECTED =
-  "The API server isn't responding, or you lack the RBAC permission to watch all objects. " +
-  "This page may be out of date.";
+  "The API server isn't responding, kubectl herald is waiting for you to log in, " +
+  "or you lack the RBAC permission to watch all objects. This page may be out of date.";
 
 function Page(): JSX.Element {
   const { report, fetchError } = useReport();
@@ -56,6 +56,7 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
     <SelectContext value={toggle}>
       <TopBar
         cluster={report.cluster}
+        server={report.server}
         isLive={alert === undefined}
         query={query}
         onQuery={setQuery}

@@ -13,7 +13,12 @@ const healthy = fakeCluster({ nodes: 3, services: 5 });
 const failed = fakeCluster({ nodes: 3, services: 5, down: { node: "node1", at: healthy.at } });
 
 function reportOf(snapshot: Snapshot): PageReport {
-  return pageReportOf(viewOf(snapshot), { cluster: "lab", isConnected: true, isPlayground: false });
+  return pageReportOf(viewOf(snapshot), {
+    cluster: "lab",
+    server: "",
+    isConnected: true,
+    isPlayground: false,
+  });
 }
 
 describe("the summary", () => {

@@ -14,6 +14,8 @@ import { compareNaturally, type Router, routersOf } from "./routers.ts";
 export interface PageReport {
   /** The name of the kubeconfig's context. */
   readonly cluster: string;
+  /** The URL of the API server. */
+  readonly server: string;
   /** Whether the API server answers. If not, the report may be out of date. */
   readonly isConnected: boolean;
   /** Whether the cluster is the playground, a demo in which the user can turn nodes off and on. */
@@ -58,7 +60,7 @@ export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "
 /** Diagnoses the cluster, and arranges the result for the page. */
 export function pageReportOf(
   view: ClusterView,
-  connection: Pick<PageReport, "cluster" | "isConnected" | "isPlayground">,
+  connection: Pick<PageReport, "cluster" | "server" | "isConnected" | "isPlayground">,
 ): PageReport {
   const report = reportOf(view);
   const nodes = nodesOf(report, view);

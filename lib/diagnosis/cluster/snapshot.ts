@@ -67,8 +67,6 @@ export interface SnapshotSource {
    * `named`: only the object whose name is that of Herald's namespace.
    */
   readonly scope: "cluster" | "own" | "named";
-  /** Set if the kind can be missing, because clusters with MetalLB's CRDs don't have it. */
-  readonly isOptional?: true;
 }
 
 /**
@@ -97,8 +95,8 @@ export const SNAPSHOT_SOURCES: Readonly<Record<keyof SnapshotLists, SnapshotSour
   communities: { type: communities, scope: "own" },
   l2Statuses: { type: serviceL2Statuses, scope: "own" },
   bgpStatuses: { type: serviceBgpStatuses, scope: "own" },
-  bgpSessions: { type: bgpSessionStates, scope: "own", isOptional: true },
-  speakerStatuses: { type: speakerStatuses, scope: "own", isOptional: true },
+  bgpSessions: { type: bgpSessionStates, scope: "own" },
+  speakerStatuses: { type: speakerStatuses, scope: "own" },
   configurationStates: { type: configurationStates, scope: "own" },
   pods: { type: pods, scope: "own" },
   namespaces: { type: namespaces, scope: "named" },

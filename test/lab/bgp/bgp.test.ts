@@ -426,6 +426,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             /Path\n[^]*gets the route from 3 nodes[^]*Leader[^]*pods? ready/,
             "the path",
           );
+          assert.match(await page.text(), /kubectl herald --kubeconfig \S+ --context lab explain/);
 
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));

@@ -46,7 +46,12 @@ async function readReportedState(): Promise<ReportedState> {
     heraldNamespace: HERALD_NAMESPACE,
     allNamespaces: true,
   });
-  const page = pageReportOf(view, { cluster: "lab", isConnected: true, isPlayground: false });
+  const page = pageReportOf(view, {
+    cluster: "lab",
+    server: "",
+    isConnected: true,
+    isPlayground: false,
+  });
 
   const services = view.snapshot.services
     .filter(({ spec }) => spec.type === "LoadBalancer")
@@ -118,7 +123,13 @@ function contextOf(reader: KubeClient, output: string[] = []): CliContext {
   return {
     process: { stdout: { write: (text) => output.push(text) }, stderr: process.stderr, env: {} },
     clock,
-    connect: async () => ({ client: reader, cluster: "lab", server: "lab", namespace: "default" }),
+    connect: async () => ({
+      client: reader,
+      cluster: "lab",
+      server: "lab",
+      namespace: "default",
+      exactFlags: {},
+    }),
     progress: () => undefined,
     kubectl: unused,
     saveArchive: unused,

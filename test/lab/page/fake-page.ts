@@ -37,6 +37,8 @@ export class FakePage {
       clock,
       namespace: snapshot.namespace,
       cluster: "production",
+      server: "https://192.0.2.1:6443",
+      exactFlags: {},
       port: 0,
       ...(playground === undefined ? {} : { playground }),
     });
