@@ -14,7 +14,8 @@ choose_container_tool() {
   done
   echo "The image can't be built, because ${CONTAINER_TOOL:-Docker or Podman} doesn't answer." \
     "Start it, or install Docker from docs.docker.com/get-docker. If it's running," \
-    "'docker info' or 'podman info' says what is wrong, such as a missing permission." >&2
+    "'docker info' or 'podman info' says what is wrong. For example, you may not be in the" \
+    "group docker." >&2
   exit 2
 }
 

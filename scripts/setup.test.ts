@@ -24,12 +24,27 @@ mkdir -p "$2/bin"
 for program in ${PROGRAMS.join(" ")} helm; do echo from conda-forge >"$2/bin/$program"; done
 `;
 
-/** With stale lists, a simulated installation succeeds, but the download fails. */
+/**
+ * With stale lists, a simulated installation succeeds, but the download fails. The plan has the
+ * lines of apt 2.6 and 3.0 for a dependency, two new packages, and two that are installed.
+ */
 const STALE_APT_GET = `#!/bin/bash
 case " $* " in
   *" update "*) touch updated ;;
-  *" -s "*) ;;
-  *) [[ -e updated ]] && echo "installed \${*: -1}" ;;
+  *" -s "*) echo "frr is already the newest version (8.4.4).
+Inst containerd (1.6.20 Debian:12/stable [amd64])
+Inst bird2 (2.0.12 Debian:12/stable [amd64])
+Inst docker.io (20.10.24 Debian:12/stable [amd64])
+Inst podman [4.3.0] (4.3.1 Debian:12/stable [amd64])" ;;
+  *) [[ -e updated ]] && echo installed ;;
+esac
+`;
+
+const DPKG_QUERY = `#!/bin/bash
+case $2 in
+  bird2) printf '%s\\n' /lib/systemd/system/bird{,@}.service /usr/share/doc/example.service ;;
+  docker.io) printf '%s\\n' /usr/lib/systemd/system{,/docker.service,/docker.socket} ;;
+  *) echo "/lib/systemd/system/$2.service" ;;
 esac
 `;
 
@@ -130,15 +145,19 @@ onLinux("a requirement of the last part is checked before the first part begins"
   expect({ code, requests }).toEqual({ code: 2, requests: [] });
 });
 
-onLinux("Debian's packages are installed although apt's lists are stale", () => {
+onLinux("Debian's packages are installed despite stale lists, and don't start at boot", () => {
   fake("apt-get", STALE_APT_GET);
+  fake("dpkg-query", DPKG_QUERY);
+  fake("systemctl", '#!/bin/sh\necho "$2 $3"');
   // The whole setup would need root, and would change this machine's policy-rc.d.
   const script = `source "$0"
-    PATH=$PWD/bin:$PATH policy=policy-rc.d debian_needs=(bird:bird2)
-    have() { false; }
+    PATH=$PWD/bin:$PATH policy=policy-rc.d debian_needs=(a:bird2 b:docker.io c:frr d:podman)
+    have() { [[ $1 == systemctl ]]; }
     install_debian`;
   const argv = ["-ec", script, resolve(import.meta.dirname, "setup.d/packages.sh")];
-  expect(execFileSync("bash", argv, { cwd: folder, encoding: "utf8" })).toBe("installed bird2\n");
+  expect(execFileSync("bash", argv, { cwd: folder, encoding: "utf8" })).toBe(
+    "installed\ndisable bird.service\ndisable docker.service\ndisable docker.socket\n",
+  );
 });
 
 test("macOS gets its own helm, and needs Linux only for the lab", async () => {

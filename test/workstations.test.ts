@@ -42,12 +42,16 @@ const FILES = {
   "src/scripts/of-another-project": "",
   "podman/docker": "#!/bin/sh\necho podman version 4.3.1",
   "podman-link/docker": "#!/bin/sh\necho docker version 4.3.1",
-  "fakes/kind": '#!/bin/sh\n[ $1 != create ] || echo demo >"$KUBECONFIG"',
+  "denied/docker": "#!/bin/sh\necho 'permission denied while trying to connect' >&2; exit 1",
+  "denied/id": "#!/bin/sh\necho 1000",
+  "limit/cat": '#!/bin/sh\ncase $1 in /proc/*) echo $LIMIT ;; *) exec /bin/cat "$@" ;; esac',
+  "fakes/kind":
+    '#!/bin/sh\n[ $1 != "$FAILS" ] || exit 1\n[ $1 != create ] || echo demo >"$KUBECONFIG"',
   "fakes/kubectl": `#!/bin/sh\n[ $1 != apply ] || cat >/dev/null\n${SERVER}`,
   "fakes/helm": `#!/bin/sh\necho STATUS $(${SERVER})`,
   "fakes/docker": `#!/bin/sh
     case $* in
-      network*) echo 172.18.0.0/16 ;;
+      network*) [ "$FAILS" != network ] && echo 172.18.0.0/16 ;;
       exec*) echo 1 ;;
       *--interactive*) echo unplug worker; read -r time; echo Result: fine ;;
     esac`,
@@ -131,6 +135,11 @@ test.each([
     command: `PATH=~/${folder}:~/fakes:$PATH scripts/setup kind-check`,
     prints: /runs Podman.*npm start/,
   })),
+  {
+    setting: "a user outside the group docker",
+    command: "PATH=~/denied:$PATH scripts/setup kind-check",
+    prints: /you aren't in the group docker.*usermod -aG docker \$USER/,
+  },
 ])("the commands cope with $setting", ({ command, prints, ...row }) => {
   expect(run(command, "args" in row ? row.args?.() : [])).toMatch(prints);
 });
@@ -156,4 +165,17 @@ test("the demo and its shell use the demo's cluster, and leave the history alone
   expect(output).toMatch(/herald-demo\$ kubectl delete\s.*reached demo/s);
   expect(output).not.toContain("production");
   expect(readFileSync(join(home, ".bash_history"), "utf8")).toBe(HISTORY);
+});
+
+test.each([
+  { fails: "create", limit: 128, step: 1, isNamed: true },
+  { fails: "load", limit: 255, step: 2, isNamed: true },
+  { fails: "load", limit: 256, step: 2, isNamed: false },
+  { fails: "network", limit: 128, step: 3, isNamed: false },
+])("if the demo's step $step fails, an inotify limit of $limit is named: $isNamed", (row) => {
+  const output = run(`FAILS=${row.fails} LIMIT=${row.limit} PATH=~/limit:~/fakes:$PATH scripts/demo
+    echo "exit code $?"`);
+  expect(output.match(/^\d(?=\. )/gm)?.at(-1)).toBe(String(row.step));
+  expect(output).toContain("exit code 1");
+  expect(output.includes("sudo sysctl fs.inotify.max_user_instances=512")).toBe(row.isNamed);
 });
