@@ -440,3 +440,10 @@ test("one node's report doesn't decide the settings of the cluster", () => {
     }),
   ).toEqual(["warning SpeakerClassDiffers Node/node1"]);
 });
+
+test("a node without a speaker has no fast recovery, and the warning says so", () => {
+  const pods = [pod("controller", "node1"), pod("speaker", "node1"), pod("speaker", "node2")];
+  expect(explainCluster(snapshotWith({ pods })).problems[0]?.message).toContain(
+    "its pods stay in their Services until Kubernetes notices",
+  );
+});
