@@ -81,3 +81,13 @@ test.each([403, 404, 500])("isn't connected if only a watch fails with %i", asyn
   await clock.advance(5_000);
   expect(live.isConnected).toBe(false);
 });
+
+test("keeps its objects, and is offline, while a proxy answers 404 to everything", async () => {
+  const client = new FakeKubeClient();
+  client.put<KubeObject>(SNAPSHOT_SOURCES.pools.type, resource("pool", {}));
+  const { live, clock } = await start(client);
+  client.failNext({ times: Infinity, error: NOT_FOUND });
+  client.endWatches();
+  await clock.advance(10_000);
+  expect([live.read().pools.length, live.isConnected]).toEqual([1, false]);
+});

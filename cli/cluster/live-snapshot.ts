@@ -8,7 +8,7 @@ import {
 import { ApiFreshness } from "../../lib/kube/api-freshness.ts";
 import { isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
-import type { KubeObject } from "../../lib/kube/objects.ts";
+import { type KubeObject, namespaces } from "../../lib/kube/objects.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
@@ -41,7 +41,7 @@ export class LiveSnapshot {
   constructor(options: LiveSnapshotOptions) {
     this.#options = options;
     const { clock, namespace } = options;
-    const client = adapt(options.client, clock);
+    const client = adapt(options);
     const common = { client, clock, random, log: createLogger("none") };
     const onChange = (): void => {
       this.#changes += 1;
@@ -117,11 +117,14 @@ export class LiveSnapshot {
  * Adapts a client in two ways. A kind whose CRD is missing counts as empty, because MetalLB's CRDs
  * lack some of Herald's. And a probe fails while it waits for a login, which can take any time.
  */
-function adapt(client: KubeClient, clock: Clock): Pick<KubeClient, "list" | "watch" | "probe"> {
+function adapt(live: LiveSnapshotOptions): Pick<KubeClient, "list" | "watch" | "probe"> {
+  const { client, clock, namespace } = live;
   return {
     list: (type, options) =>
-      client.list(type, options).catch((error: unknown) => {
+      client.list(type, options).catch(async (error: unknown) => {
         if (!isNotFound(error)) throw error;
+        // A proxy that has lost the API server can answer 404 to everything. Then this throws.
+        await client.list(namespaces, listOptionsOf(SNAPSHOT_SOURCES.namespaces, namespace));
         return { items: [], resourceVersion: MISSING };
       }),
     async *watch(type, options) {
@@ -134,10 +137,8 @@ function adapt(client: KubeClient, clock: Clock): Pick<KubeClient, "list" | "wat
     probe: (timeoutMs) =>
       new Promise((resolve, reject) => {
         const timer = clock.after(LOGIN_WITHIN_MS, () => reject(new Error("a login is waiting")));
-        void client
-          .probe(timeoutMs)
-          .then(resolve, reject)
-          .finally(() => timer.cancel());
+        const probed = client.probe(timeoutMs).finally(() => timer.cancel());
+        probed.then(resolve, reject);
       }),
   };
 }
