@@ -149,7 +149,8 @@ function credentialsOf(
       `It has no user "${context.userName}". Correct the user of the context "${context.name}".`,
     );
   }
-  if (readPem(cluster, "certificate-authority") === undefined) {
+  const namesCa = cluster["certificate-authority"] + cluster["certificate-authority-data"] !== "";
+  if (!cluster["insecure-skip-tls-verify"] && !namesCa) {
     // kubectl then trusts the system's CAs. By itself, Node.js trusts only its built-in list.
     setDefaultCACertificates([...getCACertificates(), ...getCACertificates("system")]);
   }
