@@ -34,7 +34,7 @@ export function TopBar({ cluster, server, isLive, query, onQuery }: TopBarProps)
         <Icon name="herald" />
       </span>
       <h1>
-        Herald <span>{cluster}</span> <span>{server}</span>
+        Herald <span>{cluster}</span> <span title="API server">{server}</span>
       </h1>
       <label class="search">
         <Icon name="search" />
