@@ -160,6 +160,15 @@ onLinux("Debian's packages are installed despite stale lists, and don't start at
   );
 });
 
+onLinux("without root, the advice for missing packages is sudo, and not apt-get", async () => {
+  fake("id", "#!/bin/sh\necho 1000");
+  fake("apt-get", "");
+  fake("python3", "#!/bin/sh\nexit 1");
+  const { code, said } = await setup("site");
+  expect(said).toMatch(/needs root: python3-venv\. Run the same command with sudo\.\n$/);
+  expect(code).toBe(2);
+});
+
 test("macOS gets its own helm, and needs Linux only for the lab", async () => {
   fake("uname", '#!/bin/sh\nif [ "$1" = -s ]; then echo Darwin; else echo arm64; fi');
   expect(await setup("image", "helm")).toMatchObject({ code: 0 });

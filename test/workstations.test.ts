@@ -47,6 +47,7 @@ const FILES = {
   "limit/cat": '#!/bin/sh\ncase $1 in /proc/*) echo $LIMIT ;; *) exec /bin/cat "$@" ;; esac',
   "fakes/kind":
     '#!/bin/sh\n[ $1 != "$FAILS" ] || exit 1\n[ $1 != create ] || echo demo >"$KUBECONFIG"',
+  "interrupted/kubectl": "#!/bin/sh\nkill -INT $PPID; exit 1",
   "fakes/kubectl": `#!/bin/sh\n[ $1 != apply ] || cat >/dev/null\n${SERVER}`,
   "fakes/helm": `#!/bin/sh\necho STATUS $(${SERVER})`,
   "fakes/docker": `#!/bin/sh
@@ -178,4 +179,9 @@ test.each([
   expect(output.match(/^\d(?=\. )/gm)?.at(-1)).toBe(String(row.step));
   expect(output).toContain("exit code 1");
   expect(output.includes("sudo sysctl fs.inotify.max_user_instances=512")).toBe(row.isNamed);
+});
+
+test("after Ctrl+C, the demo doesn't blame the inotify limit", () => {
+  const output = run("LIMIT=128 PATH=~/interrupted:~/limit:~/fakes:$PATH scripts/demo; echo $?");
+  expect(output).toMatch(/^1\. .*\n130\n$/);
 });
