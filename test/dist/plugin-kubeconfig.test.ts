@@ -302,6 +302,8 @@ async function runBoth(situation: Case): Promise<[Run, Run]> {
     // Without a context, kubectl tries this server, which would otherwise be localhost:8080.
     KUBERNETES_MASTER: "http://127.0.0.1:1",
     PATH: needsKubectl === true ? dirname(kubectl ?? "") : home,
+    // With a compile cache, each run of the plugin starts sooner.
+    NODE_COMPILE_CACHE: join(directory, "cache"),
     ...situation.env,
   };
   const run = async (program: string, args: readonly string[]): Promise<Run> => {
