@@ -31,21 +31,16 @@ test("a leader that was cut off may be reported", () => {
   expect([...checkHistory(REPORTS, truth), ...checkHistory(NO_REPORTS, truth)]).toEqual([]);
 });
 
-test("if nothing fails, each report is false", () => {
-  expect(checkHistory(REPORTS, truthWith(["a"]))).toEqual([
+test.each(["a", "b"])("if nothing fails and the VIP stays on %s, each report is false", (node) => {
+  expect(checkHistory(REPORTS, truthWith([node]))).toEqual([
     "a didn't fail, but is dead in the metrics of b",
     "a didn't fail, but is dead in the Events of pod web",
-    "10.0.0.1 failed over to b in the Events, but not at the client",
     "10.0.0.1 failed over to b in the map, but not at the client",
   ]);
 });
 
-test("an Event may name a leader that resumes, but that doesn't count as a failover", () => {
-  expect(checkHistory({ ...REPORTS, deaths: [], marks: [] }, truthWith(["b"]))).toEqual([
-    "10.0.0.1 failed over to b in the map, but not at the client",
-  ]);
-  const truth = truthWith(["b", "c"], { poweredOff: ["b"] });
-  expect(checkHistory(REPORTS, truth)).toContain(
+test("an Event that names the leader that lost power doesn't count as a failover", () => {
+  expect(checkHistory(REPORTS, truthWith(["b", "c"], { poweredOff: ["b"] }))).toContain(
     "A leader lost power, but there is no failover in the Events",
   );
 });

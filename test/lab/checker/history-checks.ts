@@ -15,7 +15,7 @@ const FAILOVER_SOURCES = ["the Events", "the map"] as const;
 
 /**
  * A report that a VIP has failed over to a node. An Event gives no reason, so it can also mean a
- * handover, or a leader that resumes after a restart of its speaker.
+ * new Service or a restart of a speaker, which the client's neighbor cache needn't show.
  */
 export interface ReportedFailover {
   readonly vip: string;
@@ -62,10 +62,9 @@ function checkDeaths({ deaths, marks }: ReportedHistory, truth: TrueHistory): st
 
 function checkFailovers({ failovers }: ReportedHistory, truth: TrueHistory): string[] {
   const { cachedNodes, poweredOff } = truth;
-  const invented = failovers.filter(({ vip, to, source }) => {
-    const nodes = cachedNodes.get(vip)?.slice(source === "the Events" ? 0 : 1);
-    return nodes?.includes(to) === false;
-  });
+  const invented = failovers
+    .filter(({ source }) => source === "the map")
+    .filter(({ vip, to }) => cachedNodes.get(vip)?.slice(1).includes(to) === false);
   const toOthers = failovers.filter(({ vip, to }) => to !== cachedNodes.get(vip)?.[0]);
   const hasLostLeader = cachedNodes.values().some(([first = ""]) => poweredOff.includes(first));
   const silent = FAILOVER_SOURCES.filter(
