@@ -190,6 +190,20 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.condition).toMatch(/^False SomeConnectionsFail: Only 20 of 32 connections/);
   });
 
+  test.each([
+    ["Unknown", "are lost without kube-proxy", true, 0],
+    ["False", "are lost with kube-proxy", undefined, 0],
+    ["False", "are refused without kube-proxy", true, 1],
+  ])("reports %s if some connections %s", async (status, _how, lacksKubeProxy, refused) => {
+    const { client } = await begin();
+    const counts = { attempts: 32, connected: 20, refused };
+    const partial = l2Status("web", "node1", "FirstInRank", "Partial", counts);
+    Object(partial.status).test.lacksKubeProxy = lacksKubeProxy;
+    client.put(serviceL2Statuses, partial);
+    await fixture.pass(TRANSIENT_MS);
+    expect(fixture.condition).toMatch(`${status} SomeConnectionsFail: Only 20 of 32`);
+  });
+
   test("works with the CRDs of MetalLB 0.14, which lack ServiceBGPStatus", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.failNext({

@@ -303,6 +303,11 @@ const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: obj
     },
     { ...DOWN, [APPLICATION]: [5, LAST_MINUTE], HeraldConnectionTestFailed: [5, LAST_MINUTE] },
   ],
+  [
+    "some test connections get no answer without kube-proxy",
+    { [web("uncertain", "SomeConnectionsFail")]: "1x20" },
+    { HeraldConnectionTestFailed: [5, LAST_MINUTE] },
+  ],
   ["a second host forwards", { [web("uncertain", "UnexpectedARPReply")]: "1x20" }, {}],
   [
     "the test of a Service with BGP routes gets no answer",

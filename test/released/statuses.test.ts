@@ -64,6 +64,8 @@ test("reads a ServiceL2Status of 0.1.0", () => {
     interfaces: ["eth0"],
     test: {
       from: "node2",
+      isFromOtherSubnet: true,
+      lacksKubeProxy: true,
       result: "Connected",
       address,
       mac,

@@ -102,6 +102,26 @@ test("a result says whether its test came from another subnet", async () => {
   expect(status()).not.toHaveProperty("test.isFromOtherSubnet");
 });
 
+test.each([true, undefined])(
+  "a partial result says that kube-proxy is missing, until the probe for it returns %s",
+  async (hasKubeProxy) => {
+    const fixture = new TesterFixture();
+    const status = (): unknown => fixture.client.peekAll(serviceL2Statuses)[0]?.status;
+    fixture.ports = new Map([[80, "open"]]);
+    fixture.nextAnswers = Array.from({ length: 1_000 }, (_, syn) =>
+      syn % 2 ? "open" : "filtered",
+    );
+    fixture.hasKubeProxy = false;
+    await fixture.pass(8_000);
+    expect(status()).toMatchObject({ test: { result: "Partial", lacksKubeProxy: true } });
+
+    fixture.hasKubeProxy = hasKubeProxy;
+    await fixture.pass(40_000);
+    expect(fixture.result).toBe("Partial");
+    expect(status()).not.toHaveProperty("test.lacksKubeProxy");
+  },
+);
+
 test.each(NODES.slice(1))(
   "a Service is tested although %s has lost the API server",
   async (node) => {
@@ -249,6 +269,7 @@ test("tests a new Service soon, however many others fail", async () => {
     leads: () => false,
     podCountOf: () => 2,
     isTurnedOff: () => false,
+    hasKubeProxy: () => true,
     tcpPortsOf: () => [80],
     defaultGateways: () => [],
     openConnectionTestSockets: (_index, target) => {

@@ -120,6 +120,7 @@ export class TesterFixture {
   ports: Map<number, PortState> | undefined;
   pods = 2;
   isTurnedOff = false;
+  hasKubeProxy: boolean | undefined = true;
   /** When each SYN was sent, and to which IPv4 address. */
   readonly syns: { at: number; address: number }[] = [];
   /** What the next SYNs find, instead of the state in `ports`. */
@@ -163,6 +164,7 @@ export class TesterFixture {
         leads: () => this.leaders.includes(node),
         podCountOf: () => this.pods,
         isTurnedOff: () => this.isTurnedOff,
+        hasKubeProxy: () => this.hasKubeProxy,
         tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],
         defaultGateways: () => [],
         openConnectionTestSockets: () => {

@@ -10,6 +10,8 @@ servicel2status:
   mac: "02:00:00:00:00:01"
   test:
     from: node2
+    isFromOtherSubnet: true
+    lacksKubeProxy: true
     result: Connected
     address: 192.0.2.10
     mac: "02:00:00:00:00:01"
