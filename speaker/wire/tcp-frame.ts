@@ -65,12 +65,17 @@ const TCP_HEADER_LENGTH = 20;
 /** The longest frame that is encoded here: the headers of Ethernet, IPv6, and TCP. */
 const MAX_FRAME_BYTES = 74;
 const HOPS = 64;
-/** Source ports above the range that most kernels use for their own connections. */
-const PORTS = { first: 61_000, count: 4_000 } as const;
+/**
+ * Source ports that other connections from this node's address don't use. A SYN with the address
+ * and port of a client's connection can reach the same pod, and that connection then hangs. So the
+ * ports are below the SNAT ranges of Calico's eBPF mode (from 20000) and Cilium (from 32768), the
+ * node ports (from 30000), and Linux's ephemeral ports (from 32768).
+ */
+const PORTS = { first: 15_000, count: 4_000 } as const;
 
 /**
- * Picks a source port for a SYN that is sent as a raw frame. The next few hundred ports are also
- * outside the range that most kernels use.
+ * Picks a source port for a SYN that is sent as a raw frame. The next 1,000 ports are also safe to
+ * use.
  */
 export function randomSourcePort(random: Random): number {
   return PORTS.first + Math.floor(random.next() * PORTS.count);
