@@ -31,7 +31,9 @@ test("rate-limits the writes of an overwritten status, and records one event", a
   await world.lead({ client: otherLoadBalancer(world, () => isAtWork) });
   await world.settle(60_000);
   expect(world.patches()).toBeLessThanOrEqual(7 * 10);
-  expect(world.events("a").filter((event) => event.startsWith("StatusContested"))).toHaveLength(1);
+  expect(world.events("a").filter((event) => event.startsWith("StatusContested"))).toEqual([
+    expect.stringMatching(/servicelb.*CiliumLoadBalancerIPPool/),
+  ]);
   const state = { namespace: NAMESPACE, name: "controller" };
   expect(world.client.peek(configurationStates, state)?.status).toMatchObject({
     contestedServices: [{ service: "default/a", at: expect.stringMatching(/T00:00:5\dZ$/) }],

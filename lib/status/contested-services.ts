@@ -42,7 +42,9 @@ export const OVERWRITE_FAULTS: Readonly<Record<OverwriteReason, Fault>> = {
     message:
       "Another program keeps overwriting the IP addresses in the status of this Service. " +
       "This usually means that two load balancers are active.",
-    nextStep: "Turn off the other one (on k3s: --disable servicelb).",
+    nextStep:
+      "Turn off the other one. On k3s, use --disable servicelb. " +
+      "With Cilium, delete each CiliumLoadBalancerIPPool that selects this Service.",
   },
   MetadataContested: {
     reason: "MetadataContested",
