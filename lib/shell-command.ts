@@ -19,10 +19,15 @@ const PLAIN = /^[\w/][\w=:,./-]*$/;
  */
 const UNSAFE = /^-|\\.?|'|[^ -~]/g;
 /**
- * Matches what single quotes don't keep as it is in every shell: a quote of any kind, a character
+ * Matches what quotes don't keep as it is in every shell: a typographic single quote, a character
  * that a terminal hides or acts on, and a backslash that fish takes for an escape.
  */
-const UNQUOTABLE = /['\u2018-\u201b\p{C}\p{Zl}\p{Zp}]|\\(\\|$)/u;
+const UNQUOTABLE = /[\u2018-\u201b\p{C}\p{Zl}\p{Zp}]|\\(\\|$)/u;
+/**
+ * Matches what some shell expands inside double quotes, or takes for their end, as PowerShell does
+ * with typographic ones.
+ */
+const SPECIAL_IN_DOUBLE_QUOTES = /[$`!%"\u201c-\u201f]/u;
 
 /**
  * A template tag that makes each value one word, and a list one word for each entry. Put no quotes
@@ -45,6 +50,7 @@ export function shell(
  */
 export function quotedExactly(text: string): string | undefined {
   if (UNQUOTABLE.test(text)) return undefined;
+  if (text.includes("'")) return SPECIAL_IN_DOUBLE_QUOTES.test(text) ? undefined : `"${text}"`;
   return PLAIN.test(text) ? text : `'${text}'`;
 }
 

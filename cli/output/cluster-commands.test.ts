@@ -41,13 +41,21 @@ test.each([
     String.raw`kubectl --kubeconfig 'C:\Users\Jürgen K\config' get`,
   ],
   ["~/$&", "kubectl --kubeconfig '~/$&' get"],
-  ["it's", undefined],
+  ["it's", `kubectl --kubeconfig "it's" get`],
+  [String.raw`C:\O'Neill\config`, String.raw`kubectl --kubeconfig "C:\O'Neill\config" get`],
   ["it\u2019s", undefined],
   ["a\nb", undefined],
   [String.raw`\\server\config`, undefined],
 ])("quotes the path %j without changing it, or gives no command", (kubeconfig, expected) => {
   expect(commandFor({ kubeconfig }, "kubectl get")).toBe(expected);
 });
+
+test.each([...'"$`!%\u2019\u201c\u201d\n\\'])(
+  "gives no command for an apostrophe and %j",
+  (character) => {
+    expect(commandFor({ context: `it's${character}` }, "kubectl get")).toBeUndefined();
+  },
+);
 
 test.each(["sh", "bash"])("%s passes each context to kubectl as it is", (program) => {
   const unit = fc.constantFrom(..."aä-='\"\\$`(){}[]*?~!#&|;<>, \t\n".split(""));
@@ -84,11 +92,11 @@ test.each<[string, Partial<Snapshot>]>([
   };
   const commands = await commandsWith("--kubeconfig=b --context a");
   expect(new Set(commands)).toEqual(new Set(["kubectl --kubeconfig b --context a"]));
-  expect(await commandsWith("--kubeconfig it's")).toEqual([]);
+  expect(await commandsWith("--kubeconfig it's$")).toEqual([]);
 });
 
 test("says why a command isn't shown", async () => {
-  const { out } = await herald("doctor --context it's", UNREADY);
+  const { out } = await herald("doctor --context it's$", UNREADY);
   expect(out).toContain("can't be quoted safely");
 });
 
