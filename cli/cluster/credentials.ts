@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
 import { isIP } from "node:net";
 import { dirname, resolve } from "node:path";
-import { createSecureContext, getCACertificates, setDefaultCACertificates } from "node:tls";
+import tls from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { messageOf } from "../../lib/error-message.ts";
 import { environment } from "../../lib/runtime/process.ts";
@@ -152,7 +152,11 @@ function credentialsOf(
   const namesCa = cluster["certificate-authority"] + cluster["certificate-authority-data"] !== "";
   if (!cluster["insecure-skip-tls-verify"] && !namesCa) {
     // kubectl then trusts the system's CAs. By itself, Node.js trusts only its built-in list.
-    setDefaultCACertificates([...getCACertificates(), ...getCACertificates("system")]);
+    // Node.js 23.0 to 24.4 have no function to change that.
+    tls.setDefaultCACertificates?.([
+      ...tls.getCACertificates(),
+      ...tls.getCACertificates("system"),
+    ]);
   }
   const logIn = user && loginOf({ ...context, user }, flags, tools);
   return async () => {
@@ -204,7 +208,7 @@ function readIdentity(user: UserEntry): Identity {
   const key = readPem(user, "client-key");
   try {
     if (key === undefined) throw new Error("the key is missing");
-    createSecureContext({ cert, key });
+    tls.createSecureContext({ cert, key });
   } catch (error) {
     throw new Error(
       `Correct the client-certificate and the client-key of "${user.name}": ${messageOf(error)}.`,

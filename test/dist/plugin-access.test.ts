@@ -31,6 +31,11 @@ const STALL_AFTER_CLIENT_HELLO = `--import=data:text/javascript,
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
     return socket;
   };`;
+/** An option for Node.js that removes the functions for CAs, which version 23.0 lacks. */
+const WITHOUT_CA_FUNCTIONS = `--import=data:text/javascript,
+  import tls from "node:tls";
+  delete tls.getCACertificates;
+  delete tls.setDefaultCACertificates;`;
 
 const directory = mkdtempSync(join(tmpdir(), "herald-plugin-access-"));
 const plugin = join(directory, "kubectl-herald");
@@ -121,6 +126,15 @@ test.runIf(process.platform === "linux")(
     expect(await run(other.certificatePem, { SSL_CERT_FILE: serverFile })).toContain("self-signed");
   },
 );
+
+test("a kubeconfig without a CA works in a Node.js that can't use the system's CAs", async () => {
+  const file = join(directory, "extra.pem");
+  writeFileSync(file, certificate.certificatePem);
+  const cluster = { "certificate-authority-data": "" };
+  const env = { NODE_EXTRA_CA_CERTS: file };
+  const output = await runStatus({ token: VALID_TOKEN }, cluster, [WITHOUT_CA_FUNCTIONS], env);
+  expect(output).toContain(EMPTY_CLUSTER);
+});
 
 // plugin-terminal.test.ts has a login with a credential plugin.
 describe("logins", () => {
