@@ -173,6 +173,35 @@ export async function syncWithArgoCd(
 }
 
 /**
+ * Puts an Application of the repository in the cluster, as its parent in Argo CD does. Its CRD has
+ * the names of Argo CD's manifests/crds/application-crd.yaml, but accepts any fields.
+ */
+export async function applyApplication(
+  shell: LocalTerminal,
+  repository: Repository,
+  path: string,
+): Promise<void> {
+  const openAPIV3Schema = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
+  const definition = {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: "applications.argoproj.io" },
+    spec: {
+      group: "argoproj.io",
+      scope: "Namespaced",
+      names: { kind: "Application", plural: "applications" },
+      versions: [{ name: "v1alpha1", served: true, storage: true, schema: { openAPIV3Schema } }],
+    },
+  };
+  const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "argocd" } };
+  await shell.run(
+    `${APPLY} --filename -; kubectl wait --for=condition=Established crd/applications.argoproj.io`,
+    `${dump(definition)}---\n${dump(namespace)}`,
+  );
+  await shell.run(`${APPLY} --filename -`, textOf(resourcesAt(repository, path)));
+}
+
+/**
  * Syncs a path of the repository as k3s does with its directory of manifests.
  *
  * The Job of a HelmChart upgrades a deployed release whatever its chart's name, and doesn't wait

@@ -10,11 +10,18 @@ import { pageBlocks } from "../lab/page-commands.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { compatibleChart } from "../peers/metallb/release.ts";
 import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
-import { type Repository, syncWithArgoCd, syncWithFlux, syncWithK3s } from "./gitops-tools.ts";
+import {
+  applyApplication,
+  type Repository,
+  syncWithArgoCd,
+  syncWithFlux,
+  syncWithK3s,
+} from "./gitops-tools.ts";
 import { LocalTerminal, WITHOUT_PODS } from "./terminal.ts";
 
 const SWITCH_PAGE = "docs/guides/migrate-with-gitops.md";
 const WITH_HELM = "Switch with Flux or k3s";
+const WITH_ARGO_CD = "Switch with Argo CD";
 const BLOCKS = ["docs/guides/gitops.md", SWITCH_PAGE].flatMap((page) =>
   pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")),
 );
@@ -32,6 +39,7 @@ const WITH_METALLB = edited(REPOSITORY, (text) =>
     .replaceAll(/^.* # new\n/gm, "")
     .replaceAll(/\S+ # was /g, "")
     .replace("# repo:", "repo:")
+    .replace("prune: false", "prune: true")
     .replace(/^( +)speaker:/m, "$1crds: {validationFailurePolicy: Ignore}\n$&"),
 );
 
@@ -97,18 +105,29 @@ describe("the switch from MetalLB", () => {
     expect(await poolIds()).toBe(pools);
   });
 
-  test("deletes nothing until the second commit with Argo CD, and has a way back", async () => {
+  test("keeps MetalLB until Herald has speakers with Argo CD, and has a way back", async () => {
     const pools = await installMetalLb(ARGO_CD);
     const metalLbs = (): Promise<string> =>
       read(`${NAMESPACED},${GLOBAL} --selector app.kubernetes.io/instance=metallb`, "uid");
     const before = (await metalLbs()).split(" ");
+    const [showPruning, deleteTheirs] = commandsBelow(WITH_ARGO_CD);
+
+    await applyApplication(shell, WITH_METALLB, ARGO_CD.path);
+    expect(await shell.run(showPruning)).toBe("true");
+    const first = edited(WITH_METALLB, (text) => text.replace("prune: true", "prune: false"));
+    await applyApplication(shell, first, ARGO_CD.path);
+    expect(await shell.run(showPruning)).toBe("false");
+    // A reader who doesn't wait for the new chart must not lose MetalLB's controller.
+    await expect(shell.run(deleteTheirs)).rejects.toThrow("not found");
 
     await syncWithArgoCd(shell, REPOSITORY, ARGO_CD.path);
     expect((await metalLbs()).split(" ")).toEqual(expect.arrayContaining(before));
     expect(await workloads()).toBe(`metallb-controller metallb-herald-controller ${BOTH_SPEAKERS}`);
+    await shell.run(deleteTheirs);
+    expect(await workloads()).toBe(`metallb-herald-controller ${BOTH_SPEAKERS}`);
 
-    const second = edited(REPOSITORY, (text) => text.replace("prune: false", "prune: true"));
-    await syncWithArgoCd(shell, second, ARGO_CD.path);
+    const last = edited(REPOSITORY, (text) => text.replace("prune: false", "prune: true"));
+    await syncWithArgoCd(shell, last, ARGO_CD.path);
     expect(await workloads()).toBe("metallb-herald-controller metallb-herald-speaker");
 
     await goBack(ARGO_CD);
