@@ -13,9 +13,10 @@ import {
 } from "./packet-socket.ts";
 
 /**
- * Opens the sockets that resolve the target, send to it, and receive its replies. With direct
- * server return, a pod on this node replies without passing the interface that the test uses, so
- * the last socket listens on all interfaces. Needs CAP_NET_RAW.
+ * Opens the sockets that resolve the target, send to it, and receive its replies. A reply can
+ * arrive on another interface than the one that the test uses, so the last socket listens on all.
+ * That isn't enough for Cilium's direct server return (DSR): a SYN for a pod on this node comes
+ * back with this node's own source address, and the kernel drops it. Needs CAP_NET_RAW.
  *
  * @throws SysError as `openArpSocket`
  */
