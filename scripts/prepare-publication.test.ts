@@ -138,10 +138,17 @@ describe("after the command", () => {
     expect(read(root, "charts/herald/README.md")).not.toMatch(/[^/]docs\//);
   });
 
-  test("a change of a setting needs no clone", () => {
-    const blocks = pageBlocks(read(root, "docs/guides/upgrade-and-uninstall.md"));
-    const command = blocks.find(({ headings }) => headings.includes("Change a setting"));
-    expect(command?.text).toContain("helm upgrade herald oci://ghcr.io/example-org/herald ");
+  test.each([
+    ["Change a setting", "docs/guides/upgrade-and-uninstall.md"],
+    ["Without the operator", "docs/guides/monitor.md"],
+  ])("the command below %j needs no clone", (heading, page) => {
+    const blocks = pageBlocks(read(root, page)).filter(({ language }) => language === "sh");
+    const command = blocks.find(({ headings }) => headings.includes(heading));
+    expect(command?.text).toContain(" herald oci://ghcr.io/example-org/herald ");
+  });
+
+  test("the steps of the first release that follow the command stay", () => {
+    expect(read(root, "docs/contributing/releasing.md")).toContain("## Publish for the first time");
   });
 
   test("no other page asks users to build or push an image", () => {

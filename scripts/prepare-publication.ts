@@ -90,7 +90,8 @@ rmSync(import.meta.filename.replace(/\.ts$/, ".test.ts"));
 
 console.log(
   `Changed ${pages.size + tests.size + sources.length} files for github.com/${owner}/herald. ` +
-    "Review them with 'git diff', commit them, and continue with docs/contributing/releasing.md.",
+    "Review them with 'git diff', and continue with 'Publish for the first time' " +
+    "in docs/contributing/releasing.md.",
 );
 
 /** The new text of each file that changes, by its path in the repository. */

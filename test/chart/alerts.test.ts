@@ -470,6 +470,7 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
     // Helm prints null for a release without values.
     const script = command
       .replace(/helm get values .* \|/, "echo null |")
+      .replace("oci://REGISTRY/herald --version VERSION", "charts/herald")
       .replace("helm template", `${programPath("helm")} template`)
       .replace("> herald-rules.yaml", "");
     const { stdout, stderr } = spawnSync("sh", ["-c", script], { cwd: CHECKOUT, encoding: "utf8" });
