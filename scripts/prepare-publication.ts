@@ -44,7 +44,11 @@ const README_CHANGES: readonly Change[] = [
     /docker build .*\nkind load .*\nhelm install herald charts\/herald/,
     "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0",
   ],
-  [/Helm, Docker, and \[a registry\]\(.*?\)/, "and Helm"],
+  [
+    /Helm, Docker, and \[a registry\]\(.*?\)/,
+    "and Helm. If your cluster enforces the Pod Security Standards, " +
+      "[label the namespace](docs/guides/install.md#configure-pod-security)",
+  ],
   [
     /docker login .*\nmake deploy .*/,
     "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0 \\\n" +
