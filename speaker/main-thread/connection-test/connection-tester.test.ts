@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { KubeError } from "../../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../../lib/kube/fake/client-fake.ts";
 import { serviceL2Statuses } from "../../../lib/kube/objects.ts";
@@ -102,25 +102,37 @@ test("a result says whether its test came from another subnet", async () => {
   expect(status()).not.toHaveProperty("test.isFromOtherSubnet");
 });
 
-test.each([true, undefined])(
-  "a partial result says that kube-proxy is missing, until the probe for it returns %s",
-  async (hasKubeProxy) => {
-    const fixture = new TesterFixture();
-    const status = (): unknown => fixture.client.peekAll(serviceL2Statuses)[0]?.status;
-    fixture.ports = new Map([[80, "open"]]);
-    fixture.nextAnswers = Array.from({ length: 1_000 }, (_, syn) =>
-      syn % 2 ? "open" : "filtered",
-    );
-    fixture.hasKubeProxy = false;
-    await fixture.pass(8_000);
-    expect(status()).toMatchObject({ test: { result: "Partial", lacksKubeProxy: true } });
-
-    fixture.hasKubeProxy = hasKubeProxy;
+describe("a partial result without kube-proxy", () => {
+  let fixture: TesterFixture;
+  const status = (): unknown => fixture.client.peekAll(serviceL2Statuses)[0]?.status;
+  const failHalf = async (state: PortState): Promise<void> => {
+    fixture.nextAnswers = Array.from({ length: 1_000 }, (_, syn) => (syn % 2 ? "open" : state));
     await fixture.pass(40_000);
     expect(fixture.result).toBe("Partial");
+  };
+
+  beforeEach(async () => {
+    fixture = new TesterFixture();
+    fixture.ports = new Map([[80, "open"]]);
+    fixture.hasKubeProxy = false;
+    await failHalf("filtered");
+  });
+
+  test.each([true, undefined])("says so until the probe returns %s", async (hasKubeProxy) => {
+    expect(status()).toHaveProperty("test.lacksKubeProxy", true);
+    fixture.hasKubeProxy = hasKubeProxy;
+    await failHalf("filtered");
     expect(status()).not.toHaveProperty("test.lacksKubeProxy");
-  },
-);
+  });
+
+  test("is written again when refusals begin or end, although the share stays", async () => {
+    await failHalf("closed");
+    expect(status()).toHaveProperty("test.connections.refused", 16);
+    await failHalf("filtered");
+    expect(status()).toHaveProperty("test.connections.refused", 0);
+    expect(fixture.patches).toBe(3);
+  });
+});
 
 test.each(NODES.slice(1))(
   "a Service is tested although %s has lost the API server",
@@ -269,7 +281,7 @@ test("tests a new Service soon, however many others fail", async () => {
     leads: () => false,
     podCountOf: () => 2,
     isTurnedOff: () => false,
-    hasKubeProxy: () => true,
+    forwarding: { hasKubeProxy: () => true },
     tcpPortsOf: () => [80],
     defaultGateways: () => [],
     openConnectionTestSockets: (_index, target) => {

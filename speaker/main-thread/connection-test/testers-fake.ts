@@ -164,7 +164,7 @@ export class TesterFixture {
         leads: () => this.leaders.includes(node),
         podCountOf: () => this.pods,
         isTurnedOff: () => this.isTurnedOff,
-        hasKubeProxy: () => this.hasKubeProxy,
+        forwarding: { hasKubeProxy: () => this.hasKubeProxy },
         tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],
         defaultGateways: () => [],
         openConnectionTestSockets: () => {
