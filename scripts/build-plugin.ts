@@ -3,6 +3,7 @@ import { chmodSync } from "node:fs";
 import { resolve } from "node:path";
 import { build, type Metafile } from "esbuild";
 import type { PageFiles } from "../cli/context.ts";
+import { withoutApiClients } from "./client-node-slim.ts";
 
 const common = {
   absWorkingDir: resolve(import.meta.dirname, ".."),
@@ -23,8 +24,7 @@ const NEEDS_NODE_22 =
   "process.exit(2); }";
 
 /**
- * Bundles the plugin into an executable script. That needs Node.js 22.19 or later, as client-node's
- * dependency undici does.
+ * Bundles the plugin into an executable script, which needs Node.js 22.19 or later.
  *
  * @returns esbuild's lists of the files in the page and in the script
  */
@@ -36,6 +36,7 @@ export async function buildPlugin(outfile: string): Promise<Metafile[]> {
     define: { HERALD_PAGE: JSON.stringify(page.files) },
     outfile,
     platform: "node",
+    plugins: [withoutApiClients],
     // Whether Node treats a file without an extension as CommonJS or as an ES module depends on the
     // package.json above it. The banner defines `require`, so that the script works as both.
     target: "node22",

@@ -1,13 +1,17 @@
 /**
- * Removes unused parts of `@kubernetes/client-node` from the programs that run in the cluster. They
- * use only KubeConfig, but its file also imports the models of all Kubernetes resources, undici,
- * and interactive logins. The kubectl plugin keeps the whole package, for proxies and logins.
+ * Removes unused parts of `@kubernetes/client-node` from the bundles. Herald uses only KubeConfig,
+ * but its file also imports the models of all Kubernetes resources, undici, and interactive logins.
  * Measurements: docs/contributing/decisions/0005-own-thin-api-client.md.
  */
 import type { Plugin } from "esbuild";
 
-/** Files of client-node, by the end of their import in config.js, and their replacements. */
-const replaced: readonly { readonly filter: RegExp; readonly contents: string }[] = [
+/** A file of client-node, by the end of its import in config.js, and the code that replaces it. */
+interface Replacement {
+  readonly filter: RegExp;
+  readonly contents: string;
+}
+
+const API_CLIENTS: readonly Replacement[] = [
   // Models for KubeConfig.makeApiClient, which Herald doesn't use.
   {
     filter: /^\.\/gen\/index\.js$/,
@@ -25,6 +29,9 @@ const replaced: readonly { readonly filter: RegExp; readonly contents: string }[
     filter: /^undici$/,
     contents: unavailable(["Agent", "ProxyAgent"], "client-node's own API clients are"),
   },
+];
+
+const LOGINS_AND_SOCKS: readonly Replacement[] = [
   // Refreshing an OpenID token needs a browser. A valid token would work, but couldn't be renewed.
   {
     filter: /^openid-client$/,
@@ -51,18 +58,29 @@ function unavailable(names: readonly string[], what: string): string {
   return names.map((name) => `export function ${name}() { ${body} }`).join("\n");
 }
 
-/** The esbuild plugin. It changes only imports in client-node's own files. */
-export const clientNodeSlim: Plugin = {
-  name: "client-node-slim",
-  setup(build) {
-    for (const [index, { filter, contents }] of replaced.entries()) {
-      const namespace = `client-node-slim-${index}`;
-      build.onResolve({ filter }, ({ importer }) =>
-        importer.includes("/@kubernetes/client-node/dist/")
-          ? { path: namespace, namespace, sideEffects: false }
-          : undefined,
-      );
-      build.onLoad({ filter: /.*/, namespace }, () => ({ contents, loader: "js" }));
-    }
-  },
-};
+/** The esbuild plugin for the programs that run in the cluster. */
+export const clientNodeSlim: Plugin = replacing([...API_CLIENTS, ...LOGINS_AND_SOCKS]);
+
+/**
+ * The esbuild plugin for the kubectl plugin, which needs the proxies and logins. With undici, it
+ * wouldn't start in a Node.js that lacks zstd, such as 23.0.
+ */
+export const withoutApiClients: Plugin = replacing(API_CLIENTS);
+
+/** Returns an esbuild plugin that changes only imports in client-node's own files. */
+function replacing(replaced: readonly Replacement[]): Plugin {
+  return {
+    name: "client-node-slim",
+    setup(build) {
+      for (const [index, { filter, contents }] of replaced.entries()) {
+        const namespace = `client-node-slim-${index}`;
+        build.onResolve({ filter }, ({ importer }) =>
+          importer.includes("/@kubernetes/client-node/dist/")
+            ? { path: namespace, namespace, sideEffects: false }
+            : undefined,
+        );
+        build.onLoad({ filter: /.*/, namespace }, () => ({ contents, loader: "js" }));
+      }
+    },
+  };
+}

@@ -31,9 +31,11 @@ const STALL_AFTER_CLIENT_HELLO = `--import=data:text/javascript,
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
     return socket;
   };`;
-/** An option for Node.js that removes the functions for CAs, which version 23.0 lacks. */
-const WITHOUT_CA_FUNCTIONS = `--import=data:text/javascript,
+/** An option for Node.js that removes functions that version 23.0 lacks. */
+const LIKE_NODE_23 = `--import=data:text/javascript,
   import tls from "node:tls";
+  import zlib from "node:zlib";
+  delete zlib.createZstdDecompress;
   delete tls.getCACertificates;
   delete tls.setDefaultCACertificates;`;
 
@@ -127,12 +129,12 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test("a kubeconfig without a CA works in a Node.js that can't use the system's CAs", async () => {
+test("a kubeconfig without a CA works without the newer functions of Node.js", async () => {
   const file = join(directory, "extra.pem");
   writeFileSync(file, certificate.certificatePem);
   const cluster = { "certificate-authority-data": "" };
   const env = { NODE_EXTRA_CA_CERTS: file };
-  const output = await runStatus({ token: VALID_TOKEN }, cluster, [WITHOUT_CA_FUNCTIONS], env);
+  const output = await runStatus({ token: VALID_TOKEN }, cluster, [LIKE_NODE_23], env);
   expect(output).toContain(EMPTY_CLUSTER);
 });
 
