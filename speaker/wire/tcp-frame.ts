@@ -66,10 +66,10 @@ const TCP_HEADER_LENGTH = 20;
 const MAX_FRAME_BYTES = 74;
 const HOPS = 64;
 /**
- * Source ports that other connections from this node's address don't use. A SYN with the address
- * and port of a client's connection can reach the same pod, and that connection then hangs. So the
- * ports are below the SNAT ranges of Calico's eBPF mode (from 20000) and Cilium (from 32768), the
- * node ports (from 30000), and Linux's ephemeral ports (from 32768).
+ * Source ports below the SNAT ranges of Calico's eBPF mode (from 20000) and Cilium (from 32768),
+ * the node ports (from 30000), and Linux's ephemeral ports (from 32768). SNAT gives a forwarded
+ * client this node's address. If a SYN from that client's port reaches the same pod, the client's
+ * connection can hang.
  */
 const PORTS = { first: 15_000, count: 4_000 } as const;
 
