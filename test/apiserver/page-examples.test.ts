@@ -47,12 +47,12 @@ describe.skipIf(missing !== undefined)(
 
     test("exists", () => expect(examples.length).toBeGreaterThan(10));
 
-    // The API server here doesn't have the CRDs of the Gateway API, Flux, and Argo CD.
+    // The API server here doesn't have the CRDs of the Gateway API, Flux, Argo CD, and Cilium.
     test.each(
       examples.filter(
         ({ text }) =>
           text.includes("apiVersion:") &&
-          !/gateway\.networking|fluxcd|argoproj|helm\.cattle|^apiVersion: v2/.test(text),
+          !/gateway\.networking|fluxcd|argoproj|helm\.cattle|cilium\.io|^apiVersion: v2/.test(text),
       ),
     )("$where is accepted by the API server and by Herald", async ({ text }) => {
       const { code, stderr } = await server.kubectl(
