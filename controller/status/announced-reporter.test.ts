@@ -149,6 +149,19 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.patches).toBe(1);
   });
 
+  test("says what the test can't see for as long as the Service has session affinity", async () => {
+    const { client } = await begin();
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    client.put(services, service("web", "10.0.0.1", { sessionAffinity: "ClientIP" }));
+    await fixture.pass(2 * SETTLE_MS);
+    expect(fixture.condition).toMatch(
+      /^True Reachable: .* With session affinity, the test reaches only one pod for each port\.$/,
+    );
+    await client.patch(services, WEB, { spec: { sessionAffinity: "None" } });
+    await fixture.pass(2 * SETTLE_MS);
+    expect(fixture.condition).toMatch(/^True Reachable: .* attempts\.$/);
+  });
+
   test.each([
     service("gateway", undefined, { type: "ClusterIP", externalIPs: ["10.0.0.1"] }),
     service("gateway", "10.0.0.1", { loadBalancerClass: "other" }),

@@ -245,6 +245,7 @@ const LOAD_BALANCER_FIELDS = [
   "loadBalancerSourceRanges",
   "externalTrafficPolicy",
   "selector",
+  "sessionAffinity",
 ] as const;
 
 function stripService(object: KubeObject): object {
