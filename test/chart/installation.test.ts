@@ -20,9 +20,15 @@ import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver
 import { whyNoApiServerOrHelm } from "../apiserver/binaries.ts";
 import { GLOBAL, metalLbWorkload, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
 import { MATRIX } from "./matrix.ts";
-import { renderedObjects } from "./objects.ts";
+import { type Rendered, renderedObjects } from "./objects.ts";
 
 const missing = whyNoApiServerOrHelm();
+
+/** The `spec` of each admission policy, and of each of their bindings. */
+function policySpecsOf(objects: readonly Rendered[]): unknown[] {
+  const policies = objects.filter(({ kind }) => kind.startsWith("ValidatingAdmissionPolicy"));
+  return policies.map(({ spec }) => spec);
+}
 
 describe.skipIf(missing !== undefined)(
   `the chart on an API server${missing === undefined ? "" : ` (${missing})`}`,
@@ -81,10 +87,14 @@ describe.skipIf(missing !== undefined)(
       const rendering = renderChart({ values, ...where });
       assert.ok(rendering.kind === "rendered");
       const { stdout } = await run(
-        ["apply", "--server-side", "--dry-run=server", "--validate=strict", "-f", "-"],
+        ["apply", "--server-side", "--dry-run=server", "--validate=strict", "-ojson", "-f", "-"],
         rendering.text,
       );
-      expect(stdout.trim().split("\n")).toHaveLength(renderedObjects({ values, ...where }).length);
+      const { items: stored } = JSON.parse(stdout) as { items: Rendered[] };
+      const rendered = renderedObjects({ values, ...where });
+      expect(stored).toHaveLength(rendered.length);
+      // If the API server adds a default to a policy, Argo CD 2.12 shows it as OutOfSync forever.
+      expect(policySpecsOf(stored)).toEqual(policySpecsOf(rendered));
     });
 
     test("installs, upgrades, and uninstalls, and a reinstall keeps users' resources", async () => {

@@ -33,6 +33,16 @@ Kubelets send most updates of pods, so they skip the checks. Roles that the char
     !{{ $check }}("bypass").allowed()
 {{- end -}}
 
+{{/*
+The defaults of a policy's matchConstraints. Each of its resourceRules also has the default scope, "*".
+If the API server had to add them, Argo CD 2.12 would show the policy as OutOfSync forever.
+*/}}
+{{- define "herald.matchDefaults" -}}
+matchPolicy: Equivalent
+namespaceSelector: {}
+objectSelector: {}
+{{- end -}}
+
 {{/* CEL for "two maps differ only in these fields". Takes a list: both maps, and the fields separated by spaces. */}}
 {{- define "herald.equalExcept" -}}
 {{- $first := index . 0 -}}

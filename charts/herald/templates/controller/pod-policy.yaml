@@ -11,10 +11,12 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [UPDATE]
+        scope: "*"
         resources: [pods/status]
   matchConditions:
     {{- include "herald.obeyCondition" (dict "root" . "component" "controller") | nindent 4 }}

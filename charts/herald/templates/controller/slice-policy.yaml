@@ -11,11 +11,13 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       # A patch can create an object, too.
       - apiGroups: [discovery.k8s.io]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
+        scope: "*"
         resources: [endpointslices]
   matchConditions:
     {{- include "herald.obeyCondition" (dict "root" . "component" "controller") | nindent 4 }}

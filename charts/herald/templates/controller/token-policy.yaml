@@ -11,18 +11,22 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
+        scope: "*"
         resources: [services/status, secrets]
       - apiGroups: [admissionregistration.k8s.io]
         apiVersions: [v1]
         operations: [UPDATE]
+        scope: "*"
         resources: [validatingwebhookconfigurations]
       - apiGroups: [apiextensions.k8s.io]
         apiVersions: [v1]
         operations: [UPDATE]
+        scope: "*"
         resources: [customresourcedefinitions]
   matchConditions:
     {{- include "herald.obeyCondition" (dict "root" . "component" "controller") | nindent 4 }}

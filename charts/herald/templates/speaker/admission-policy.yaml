@@ -16,11 +16,13 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       # Without DELETE, because speakers delete the reports of nodes that are down.
       - apiGroups: [metallb.io]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE]
+        scope: "*"
         resources:
           - speakerstatuses
           - configurationstates
