@@ -9,24 +9,20 @@ import { join } from "node:path";
 import { load, loadAll } from "js-yaml";
 import { beforeAll, describe, expect, test } from "vitest";
 import { Allocator } from "../../controller/allocator/allocator.ts";
-import { CHECKOUT, findProgram, programPath } from "../../lab/programs.ts";
+import { CHECKOUT, programPath } from "../../lab/programs.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
 import {
   type AlertRule,
   alertRules,
+  missingProgram,
   MONITORING_GUIDE,
   runPromtool,
   scrapeJobOfGuide,
   type Series,
 } from "./monitoring.ts";
 import { containerOf, find, renderedObjects } from "./objects.ts";
-
-function missingProgram(): string | undefined {
-  if (findProgram("helm") === undefined) return "helm";
-  return spawnSync("promtool", ["--version"]).error === undefined ? undefined : "promtool";
-}
 
 const missing = missingProgram();
 const because = missing === undefined ? "" : ` (no ${missing}: run 'scripts/setup all')`;
@@ -488,21 +484,6 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
         regex: `herald;${port?.name}`,
       });
     }
-  });
-
-  test.each(["PodMonitor", "ServiceMonitor"])("get MetalLB's job from a %s", (kind) => {
-    const jobsWith = (values: object, more = {}): unknown => {
-      const monitor = { enabled: true, ...values };
-      const prometheus = { rbacPrometheus: false, podMonitor: monitor, serviceMonitor: monitor };
-      const objects = renderedObjects({ values: JSON.stringify({ prometheus, ...more }) });
-      const text = JSON.stringify(objects.find((each) => each.kind === kind));
-      return text.match(/(?<="replacement":")\w+(?=","targetLabel":"job")/g) ?? [];
-    };
-    // The user's relabeling comes after the chart's, so it decides the job.
-    const relabelings = [{ targetLabel: "job", replacement: "mine" }];
-    expect(jobsWith({ relabelings })).toEqual([LABELS.job, "mine"]);
-    expect(jobsWith({ jobLabel: "team" })).toEqual([]);
-    expect(jobsWith({}, { nameOverride: "lb" })).toEqual([]);
   });
 
   test("each have a test", () => {

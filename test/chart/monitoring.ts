@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { load } from "js-yaml";
-import { CHECKOUT } from "../../lab/programs.ts";
+import { CHECKOUT, findProgram } from "../../lab/programs.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { find, renderedObjects } from "./objects.ts";
@@ -34,10 +34,19 @@ export interface AlertRule {
   };
 }
 
-/** The chart's alerts with these Helm values. */
-export function alertRules(values: { prometheusRule?: object } & object = {}): AlertRule[] {
+/** Names a program that the tests of the alerts need, and that isn't installed. */
+export function missingProgram(): string | undefined {
+  if (findProgram("helm") === undefined) return "helm";
+  return spawnSync("promtool", ["--version"]).error === undefined ? undefined : "promtool";
+}
+
+/** The chart's alerts with these Helm values. `monitors` has further values of `prometheus`. */
+export function alertRules(
+  values: { prometheusRule?: object } & object = {},
+  monitors: object = {},
+): AlertRule[] {
   const { prometheusRule, ...others } = values;
-  const prometheus = { prometheusRule: { enabled: true, ...prometheusRule } };
+  const prometheus = { ...monitors, prometheusRule: { enabled: true, ...prometheusRule } };
   const objects = renderedObjects({ values: JSON.stringify({ ...others, prometheus }) });
   const groups = find(objects, "PrometheusRule", "herald").spec?.["groups"];
   return (groups as { rules: AlertRule[] }[]).flatMap(({ rules }) => rules);

@@ -2,10 +2,15 @@
 {{- with .Values.prometheus.prometheusRule }}
 {{- if .enabled }}
 {{- $fullname := include "herald.fullname" $ }}
-{{- /* The label job is "metallb" by default. With another jobLabel, it starts with the chart's name or full name. */}}
-{{- $jobs := list "metallb" (include "herald.name" $) $fullname | uniq | join "|" }}
+{{- /* The label job is "metallb" by default, or starts with the chart's name or full name. Other jobs may scrape the same pods. */}}
+{{- $job := list "metallb" (include "herald.name" $) $fullname | uniq | join "|" | printf "job=~\"(%s).*\"," }}
+{{- /* With another jobLabel, or a relabeling that mentions the label job, its value is unknown. The rules then select all jobs. */}}
+{{- range list $.Values.prometheus.podMonitor $.Values.prometheus.serviceMonitor }}
+{{- $mentionsJob := list .relabelings .metricRelabelings | toJson | regexMatch `\bjob\b` }}
+{{- if and .enabled (or $mentionsJob (ne .jobLabel "app.kubernetes.io/name")) }}{{ $job = "" }}{{ end }}
+{{- end }}
 {{- /* Each installation has its own rules. A scrape job may lack the label namespace. */}}
-{{- $own := printf "job=~\"(%s).*\",namespace=~\"%s|\"" $jobs $.Release.Namespace }}
+{{- $own := printf "%snamespace=~\"%s|\"" $job $.Release.Namespace }}
 {{- $where := "{{ $labels.container }} on {{ $labels.pod }}" }}
 
 {{- /* A pool without autoAssign, or with one IP of each family, is meant for certain Services, and may be full on purpose. */}}
@@ -49,8 +54,9 @@ reason, so that a pod that flaps or recovers pages nobody else. The expression m
 {{- /*
 The nodes that have failed in the last 15 minutes. A node that reaches only its gateway reports all the others, so a
 report that no other speaker confirms is ignored if its reporter is known to have failed.
+Each reporter counts once, even if two jobs scrape it.
 */}}
-{{- $failures := printf "herald_node_failure_age_seconds{%s}" $own }}
+{{- $failures := printf "min by (namespace, node, reporter) (herald_node_failure_age_seconds{%s})" $own }}
 {{- $failedReporters := printf "label_replace(count by (namespace, node) (%s) > 1, \"reporter\", \"$1\", \"node\", \"(.+)\")" $failures }}
 {{- $failedNodes := printf "count by (namespace, node) (%[1]s < 900) > 1 or count by (namespace, node) (%[1]s < 900 unless on (namespace, reporter) %[2]s)" $failures $failedReporters }}
 
