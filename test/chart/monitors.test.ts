@@ -23,27 +23,36 @@ interface Endpoint {
 }
 
 const RENAME_JOB = { targetLabel: "job", replacement: "mine" };
-const EXHAUSTED = 'alertname="MetalLBAddressPoolExhausted"';
-const NO_CONTROLLER = 'alertname="HeraldNoActiveController"';
+const EXHAUSTED = ['alertname="MetalLBAddressPoolExhausted"'];
+const NO_CONTROLLER = ['alertname="HeraldNoActiveController"'];
+const NODE1_FAILED = ["Dead", "Down"].map((end) => `alertname="HeraldNode${end}",node="node1"`);
 
 /** The metrics of an active controller with a full pool, as this job stores them. */
 function fullPool(job: string, namespace = "metallb-system"): Series {
   const labels = `job="${job}",namespace="${namespace}"`;
   return {
-    [`up{${labels}}`]: "1x5",
-    [`herald_controller_active{${labels}}`]: "1x5",
-    [`metallb_allocator_addresses_total{${labels},pool="p"}`]: "4x5",
-    [`metallb_allocator_addresses_in_use_total{${labels},pool="p"}`]: "4x5",
+    [`up{${labels}}`]: "1x13",
+    [`herald_controller_active{${labels}}`]: "1x13",
+    [`metallb_allocator_addresses_total{${labels},pool="p"}`]: "4x13",
+    [`metallb_allocator_addresses_in_use_total{${labels},pool="p"}`]: "4x13",
   };
 }
 
-/** The reports of three speakers while node1 is cut off, as this job stores them. */
-function node1CutOff(job: string): Series {
+/**
+ * The metrics of three nodes while node1 is cut off, as this job stores them. Without
+ * `honor_labels`, the label `node` is that of the scraped pod.
+ */
+function node1CutOff(job: string, { honorsLabels = true } = {}): Series {
+  const labelsOf = (node: string, podNode: string): string => {
+    const nodes = honorsLabels ? `node="${node}"` : `node="${podNode}",exported_node="${node}"`;
+    return `job="${job}",namespace="metallb-system",${nodes}`;
+  };
   const report = (node: string, reporter: string): Series => {
-    const labels = `job="${job}",namespace="metallb-system",node="${node}",reporter="${reporter}"`;
-    return { [`herald_node_failure_age_seconds{${labels}}`]: "0+60x5" };
+    const labels = `${labelsOf(node, reporter)},reporter="${reporter}"`;
+    return { [`herald_node_failure_age_seconds{${labels}}`]: "0+60x13" };
   };
   return {
+    [`herald_node_down{${labelsOf("node1", "node3")}}`]: "1x13",
     ...report("node1", "node2"),
     ...report("node1", "node3"),
     ...report("node2", "node1"),
@@ -51,12 +60,12 @@ function node1CutOff(job: string): Series {
   };
 }
 
-/** Checks that exactly one alert fires after 5 minutes, apart from those for a pool's usage. */
-function expectOnly(alert: string, rules: readonly AlertRule[], series: Series): void {
+/** Checks that these alerts fire once after 13 minutes, and no others but for a pool's usage. */
+function expectOnly(alerts: string[], rules: readonly AlertRule[], series: Series): void {
   const check = {
     expr: 'count by (alertname, node) (ALERTS{alertstate="firing",alertname!~".*Percent"})',
-    eval_time: "5m",
-    exp_samples: [{ labels: `{${alert}}`, value: 1 }],
+    eval_time: "13m",
+    exp_samples: alerts.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
   };
   runPromtool(rules, series, { promql_expr_test: [check] });
 }
@@ -99,16 +108,19 @@ describe.skipIf(missing !== undefined).each([
 
   test.each([
     {},
-    { relabelings: [{ targetLabel: "instance", sourceLabels: ["pod"] }] },
+    { relabelings: [{ targetLabel: "team", sourceLabels: ["job"] }] },
     { enabled: false, jobLabel: "team" },
   ])("with %j has alerts that ignore other jobs", (values) => {
     expectOnly(NO_CONTROLLER, rulesWith(values), fullPool("kubernetes-pods"));
   });
 
-  test("has alerts that count each reporter once if a second job scrapes the same pods", () => {
-    const series = { ...node1CutOff("mine"), ...node1CutOff("kubernetes-pods") };
-    expectOnly('alertname="HeraldNodeDead",node="node1"', rulesWith({ jobLabel: "team" }), series);
-  });
+  test.each([{ honorsLabels: true }, { honorsLabels: false }])(
+    "has alerts that name only the failed node if a second job with %j scrapes the same pods",
+    (second) => {
+      const series = { ...node1CutOff("mine"), ...node1CutOff("kubernetes-pods", second) };
+      expectOnly(NODE1_FAILED, rulesWith({ jobLabel: "team" }), series);
+    },
+  );
 
   test("restores the labels that overrideHonorLabels renames, before the user's rules", () => {
     const own = { action: "labeldrop", regex: "exported_.*" };

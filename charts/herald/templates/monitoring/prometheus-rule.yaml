@@ -4,10 +4,10 @@
 {{- $fullname := include "herald.fullname" $ }}
 {{- /* The label job is "metallb" by default, or starts with the chart's name or full name. Other jobs may scrape the same pods. */}}
 {{- $job := list "metallb" (include "herald.name" $) $fullname | uniq | join "|" | printf "job=~\"(%s).*\"," }}
-{{- /* With another jobLabel, or a relabeling that mentions the label job, its value is unknown. The rules then select all jobs. */}}
+{{- /* A monitor's jobLabel or relabelings can give the job any name. The rules then select all jobs. */}}
 {{- range list $.Values.prometheus.podMonitor $.Values.prometheus.serviceMonitor }}
-{{- $mentionsJob := list .relabelings .metricRelabelings | toJson | regexMatch `\bjob\b` }}
-{{- if and .enabled (or $mentionsJob (ne .jobLabel "app.kubernetes.io/name")) }}{{ $job = "" }}{{ end }}
+{{- $relabelsJob := list .relabelings .metricRelabelings | toJson | contains `"targetLabel":"job"` }}
+{{- if and .enabled (or $relabelsJob (ne .jobLabel "app.kubernetes.io/name")) }}{{ $job = "" }}{{ end }}
 {{- end }}
 {{- /* Each installation has its own rules. A scrape job may lack the label namespace. */}}
 {{- $own := printf "%snamespace=~\"%s|\"" $job $.Release.Namespace }}
@@ -51,12 +51,15 @@ reason, so that a pod that flaps or recovers pages nobody else. The expression m
 {{- $staysDown := printf "count_over_time((%s)[5m:]) == scalar(count_over_time(vector(1)[5m:]))" $isDown }}
 {{- $serviceDown := printf "(%s or on (namespace, service) %s) and on (namespace, service) (%[2]s and %[3]s)" $application $isDown $staysDown }}
 
+{{- /* A format for a metric about another node. A second job without honor_labels moves that node's name to exported_node. */}}
+{{- $aboutNode := `label_replace(%s{%s}, "node", "$1", "exported_node", "(.+)")` }}
+
 {{- /*
 The nodes that have failed in the last 15 minutes. A node that reaches only its gateway reports all the others, so a
 report that no other speaker confirms is ignored if its reporter is known to have failed.
 Each reporter counts once, even if two jobs scrape it.
 */}}
-{{- $failures := printf "min by (namespace, node, reporter) (herald_node_failure_age_seconds{%s})" $own }}
+{{- $failures := printf "min by (namespace, node, reporter) (%s)" (printf $aboutNode "herald_node_failure_age_seconds" $own) }}
 {{- $failedReporters := printf "label_replace(count by (namespace, node) (%s) > 1, \"reporter\", \"$1\", \"node\", \"(.+)\")" $failures }}
 {{- $failedNodes := printf "count by (namespace, node) (%[1]s < 900) > 1 or count by (namespace, node) (%[1]s < 900 unless on (namespace, reporter) %[2]s)" $failures $failedReporters }}
 
@@ -94,7 +97,7 @@ Each reporter counts once, even if two jobs scrape it.
     "expr" (printf "herald_speakers_unreachable{%s} > 0" $own)
     "message" "Speaker {{ $labels.pod }} can't exchange messages with some other speakers. Check that they run, and that UDP and TCP port 7947 is open")
   (dict "alert" "HeraldNodeDown" "summary" "A node stays down" "values" .nodeDown "for" "12m" "see" "connections-fail-after-a-node-dies"
-    "expr" (printf "max by (namespace, node) (herald_node_down{%s}) > 0" $own)
+    "expr" (printf "max by (namespace, node) (%s) > 0" (printf $aboutNode "herald_node_down" $own))
     "message" "Node {{ $labels.node }} hasn't answered the other nodes for more than 12 minutes. Check its power and its network")
   (dict "alert" "HeraldNodeDead" "summary" "A node has failed" "values" .nodeDown "see" "vips-fail-over-unexpectedly"
     "expr" $failedNodes
