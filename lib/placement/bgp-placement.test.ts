@@ -80,7 +80,7 @@ test.each<[string, ServiceWithEndpoints, Partial<NodeInfo>?]>([
   ["its network is unavailable", served("1", "a"), { networkUnavailable: true }],
   ["it's excluded", served("1", "a"), { labels: { [EXCLUDE_LABEL]: "true" } }],
   [
-    "it's a control plane node beside workers",
+    "it's a control plane node with the empty label",
     served("1", "a"),
     { labels: { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: "" } },
   ],
@@ -88,14 +88,13 @@ test.each<[string, ServiceWithEndpoints, Partial<NodeInfo>?]>([
   expect(routesOf(node("a", fields), [given])).toEqual({});
 });
 
-test.each([{ isControlPlaneOnly: true }, { ignoreExcludeLb: true }])(
-  "a control plane node announces with %o, even if it's cordoned",
-  (options) => {
-    const labels = { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: "" };
-    const cordoned = node("a", { labels, isCordoned: true });
-    expect(isUsableForBgp(cordoned, { ignoreExcludeLb: false, ...options })).toBe(true);
-  },
-);
+test.each([
+  { value: "false", ignoreExcludeLb: false },
+  { value: "", ignoreExcludeLb: true },
+])("a control plane node announces with %o, even if it's cordoned", ({ value, ...options }) => {
+  const labels = { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: value };
+  expect(isUsableForBgp(node("a", { labels, isCordoned: true }), options)).toBe(true);
+});
 
 test.each([
   ["10.0.0.16-10.0.0.31", "10.0.0.16/28"],

@@ -3,8 +3,9 @@
  * the service controller of Kubernetes, and any other value excludes it.
  *
  * kubeadm and Talos give every control plane node the label with an empty value, which leaves the
- * traffic to the workers. In layer 2 mode, such a node is the last resort. BGP has no election, so
- * it uses these nodes only in a cluster without workers.
+ * traffic to the workers. In layer 2 mode, such a node is the last resort. With BGP, it advertises
+ * no routes, even in a cluster without workers. An exception for such clusters would withdraw all
+ * routes as soon as another Node registers, which a router may not even know.
  */
 import type { Labels } from "../config/config.ts";
 
@@ -16,33 +17,17 @@ export const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 /** The spellings of false that Go's `strconv.ParseBool` accepts, and so Kubernetes too. */
 const FALSE = /^(false|False|FALSE|f|F|0)$/;
 
-/** The cases in which a node is used although it has the exclusion label. */
+/** The speaker's setting that decides whether the exclusion label applies. */
 export interface ExclusionOptions {
   /** Include nodes with the label, whatever its value. */
   readonly ignoreExcludeLb: boolean;
-  /**
-   * Whether the cluster has only control plane nodes, all with the label. BGP then includes the
-   * nodes whose label is empty.
-   */
-  readonly isControlPlaneOnly?: boolean;
-}
-
-/**
- * Whether every Node is a control plane node with the label. The value doesn't matter, so that
- * `true` or `false` on one node changes nothing for the others.
- */
-export function isControlPlaneOnly(nodes: readonly { readonly labels: Labels }[]): boolean {
-  return nodes.every(
-    ({ labels }) =>
-      labels[CONTROL_PLANE_LABEL] !== undefined && labels[EXCLUDE_LABEL] !== undefined,
-  );
 }
 
 /** Whether the labels of a node exclude it. In layer 2 mode, `isLastResort` overrides this. */
 export function isExcluded(labels: Labels, options: ExclusionOptions): boolean {
   const value = labels[EXCLUDE_LABEL];
   if (value === undefined || options.ignoreExcludeLb) return false;
-  return value === "" ? options.isControlPlaneOnly !== true : !FALSE.test(value);
+  return !FALSE.test(value);
 }
 
 /** Whether the node leads a VIP in layer 2 mode only while no other node can. */

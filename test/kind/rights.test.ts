@@ -28,6 +28,7 @@ import {
   SPEAKER,
   DENIED_TO_SPEAKER,
 } from "./access-review.ts";
+import { EXCLUSION_LABEL } from "./cluster/create.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { NODE1 } from "./kind-lab.ts";
 
@@ -395,6 +396,8 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
             .filter((line) => line !== "")
             .toSorted();
         try {
+          // All nodes are control plane nodes, whose empty label keeps them out of BGP.
+          await lab.kubectl(["label", "nodes", "--all", "--overwrite", `${EXCLUSION_LABEL}=false`]);
           await router.start(fileOfGuide("frr.conf"));
           await lab.apply(object("BGPPeer", "v1beta2", "good", peer));
           await eventually(

@@ -128,11 +128,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         await expectNextHops(CLIENT, NODE_ADDRESSES.slice(1), "a route without node1");
         const role = "node-role.kubernetes.io/control-plane";
         await lab().kubectl(["label", "nodes", "--all", `${role}=`, `${label}=`]);
-        await expectNextHops(CLIENT, NODE_ADDRESSES, "a route, with only control plane nodes");
-        await lab().kubectl(["label", "nodes", "node2", "node3", `${label}-`]);
-        await lab().kubectl(["label", "nodes", "--all", `${role}-`]);
+        await expectNextHops(CLIENT, [], "no route, even with only control plane nodes");
+        await lab().kubectl(["label", "nodes", "node2", "node3", "--overwrite", `${label}=false`]);
         await expectNextHops(CLIENT, NODE_ADDRESSES.slice(1), "a route without node1 again");
-        await lab().kubectl(["label", "node", "node1", `${label}-`]);
+        await lab().kubectl(["label", "nodes", "--all", `${role}-`, `${label}-`]);
         await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with node1");
       });
 
