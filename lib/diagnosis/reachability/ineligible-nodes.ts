@@ -39,14 +39,13 @@ export function ineligibleReasonOf(
   { service, serving, advertisements, settings }: NodeCriteria,
 ): IneligibleReason | undefined {
   if (node.networkUnavailable) return "networkUnavailable";
-  const usable = [
-    ...(isUsableForLayer2(node, settings) ? advertisements.layer2 : []),
-    ...(isUsableForBgp(node, settings) ? advertisements.bgp : []),
-  ];
-  if (usable.length === 0 && !isUsableForBgp(node, settings)) return "excluded";
-  if (!usable.some(({ nodeSelectors }) => matchesAny(nodeSelectors, node.labels))) {
-    return "notSelected";
-  }
+  const selectsNode = ({ nodeSelectors }: Advertisements[number]): boolean =>
+    matchesAny(nodeSelectors, node.labels);
+  const { bgp } = advertisements;
+  const layer2 = isUsableForLayer2(node, settings) ? advertisements.layer2 : [];
+  const needsBgp = layer2.length === 0 || (bgp.some(selectsNode) && !layer2.some(selectsNode));
+  if (needsBgp && !isUsableForBgp(node, settings)) return "excluded";
+  if (![...layer2, ...bgp].some(selectsNode)) return "notSelected";
   return service.localTraffic && !serving.nodes.has(node.name) ? "noLocalEndpoint" : undefined;
 }
 

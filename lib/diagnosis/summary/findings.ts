@@ -3,6 +3,7 @@
  * so one cause can produce many problems.
  */
 
+import { announcementsOf } from "../../placement/bgp-routes.ts";
 import { serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { heraldPodsOf } from "../../status/herald-pods.ts";
 import { isError, type Problem } from "../problem.ts";
@@ -111,6 +112,24 @@ function causeFinder(
   return (problem) => {
     if (isExplainedBy(problem, view.downNodes)) return only(["NodeDown"]);
     if (isExplainedBy(problem, view.cluster.parts.notReady)) return only(["NodeNotReady"]);
+    if (problem.reason === "NoEligibleNode") {
+      return candidates.find((each) => keepsUnannounced(each, problem, view));
+    }
     return problem.subject.kind === "Service" ? only(CAUSES.get(problem.reason)) : undefined;
   };
+}
+
+/**
+ * Whether `cause` is about a BGPAdvertisement that would announce the Service of the other problem
+ * if its nodes didn't have the exclusion label.
+ */
+function keepsUnannounced(cause: Problem, { subject }: Problem, view: ClusterView): boolean {
+  const entry = view.services.get(`${subject.namespace}/${subject.name}`);
+  if (cause.reason !== "OnlyExcludedNodes" || entry === undefined) return false;
+  const { info, serving } = entry;
+  const { config, nodes, bgp } = view.cluster.parts;
+  const advertisements = bgp.advertisements.filter(({ name }) => name === cause.subject.name);
+  const options = { ...view.cluster.coverage.options, ignoreExcludeLb: true };
+  const context = { config, options, bgp: { ...bgp, advertisements } };
+  return nodes.some((node) => announcementsOf(info, serving, { ...context, node }).length > 0);
 }
