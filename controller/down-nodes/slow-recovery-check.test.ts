@@ -131,10 +131,17 @@ class Fixture {
   }
 }
 
-test("a healthy cluster gets two probes an hour, and no write", async () => {
+test("a healthy cluster gets two early checks, then one an hour, and no write", async () => {
   const fixture = new Fixture({ size: 6 });
   expect(await fixture.doctorAfter(1.5 * HOUR_MS)).toBe("");
-  expect([fixture.probed, fixture.writes, fixture.events]).toEqual([[2, 3, 2, 3], 0, []]);
+  expect([fixture.probed, fixture.writes, fixture.events]).toEqual([[2, 3, 2, 3, 2, 3], 0, []]);
+});
+
+test("doctor warns of a NetworkPolicy that applies only after the first check", async () => {
+  const fixture = new Fixture({});
+  expect(await fixture.doctorAfter(1_000)).toBe("");
+  fixture.closed = [2, 3];
+  expect(await fixture.doctorAfter(90_000)).toMatch(/10250/);
 });
 
 test.each<[string, Setup, RegExp]>([

@@ -22,10 +22,10 @@ import { listOptional, listOwnPods } from "./workloads.ts";
 
 /**
  * Time until the next check (milliseconds). The check mostly depends on settings of the cluster,
- * which seldom change, so it can be rare once it has passed. `failed` decides how soon a warning
+ * which seldom change, so it can be rare once it has passed. `soon` decides how soon a warning
  * appears, and how soon it ends after a fix.
  */
-const INTERVAL_MS = { passed: 3_600_000, failed: 30_000 } as const;
+const INTERVAL_MS = { rare: 3_600_000, soon: 30_000 } as const;
 /**
  * The number of failed checks in a row that cause a warning. Three span a minute, which is longer
  * than a dead node stays Ready (50 seconds), so such a node isn't mistaken for a closed port.
@@ -44,6 +44,7 @@ export class SlowRecoveryCheck {
   readonly #options: SlowRecoveryCheckOptions;
   /** Checks that have failed in a row. */
   #failures = 0;
+  #isFirst = true;
   #logged: SlowRecoveryCause | undefined;
 
   constructor(options: SlowRecoveryCheckOptions) {
@@ -70,7 +71,11 @@ export class SlowRecoveryCheck {
       this.#log(cause);
       await this.#publish(cause);
     }
-    return { kind: "retryAfter", ms: INTERVAL_MS[hasPassed ? "passed" : "failed"] };
+    // The first check can pass too early: kube-router, as in k3s, applies NetworkPolicies only
+    // about a second after a pod has started.
+    const ms = hasPassed && !this.#isFirst ? INTERVAL_MS.rare : INTERVAL_MS.soon;
+    this.#isFirst = false;
+    return { kind: "retryAfter", ms };
   }
 
   #log(cause: SlowRecoveryCause | undefined): void {
