@@ -48,7 +48,9 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
     ]);
     await cluster.clock.advance(12_000);
     expect(states()).toMatchObject([
-      { lastError: expect.stringMatching(/^The router doesn't answer BFD packets/) },
+      {
+        lastError: expect.stringMatching(/^The router doesn't answer BFD.*firewall.*ebgpMultiHop/),
+      },
       {},
     ]);
     thread().tell({ kind: "bfd", session: { ...session, state: "Up" }, isFailure: false });
