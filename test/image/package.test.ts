@@ -53,6 +53,23 @@ test("the chart named metallb says that it's Herald, and renders the same object
   assert.equal(render(renamed), render(herald));
 });
 
+test.for([
+  ["1.2.3+dc0a70e3d69d", "v1.2.3"],
+  ["0.0.0-edge+dc0a70e3d69d", "main"],
+] as const)("the version %s, as Flux sets it, links to %s", ([version, revision], context) => {
+  const helm = findProgram("helm");
+  if (helm === undefined) return context.skip("needs helm: run 'scripts/setup helm'");
+  const run = (...args: string[]): string =>
+    execFileSync(helm, args, { cwd: folder, encoding: "utf8", maxBuffer: 16 * 1024 * 1024 });
+  execFileSync("tar", ["--extract", "--file", packChart(revision)], { cwd: folder });
+  run("package", "herald", "--version", version);
+
+  const alerts = "--set=prometheus.prometheusRule.enabled=true";
+  const rendered = run("template", "herald", `herald-${version}.tgz`, alerts);
+  const revisions = rendered.match(/(?<=example\/herald\/blob\/)[^/]+/g);
+  assert.deepEqual([...new Set(revisions)], [revision]);
+});
+
 test("Artifact Hub finds the sources and the changes of the release", () => {
   const text = execFileSync(
     "tar",
