@@ -175,12 +175,13 @@ describeOnLab(
         await lab().restore(leader);
       }
       // The old leader kept its claim while it received nothing, because only the switch might have
-      // failed. It gives up the VIP now that it sees the better claim.
-      await eventually(
-        () =>
-          expect(logOf(lab(), leader)).toMatch(/"event":"addressLost",.*"reason":"BetterClaim"/),
-        { ...WITHIN, what: `${leader} says why it stops` },
-      );
+      // failed. It gives up the VIP now that it sees the better claim. If the new leader's ARP
+      // packets arrive before the speakers exchange messages again, the reason is InUse instead.
+      const stops = /"event":"addressLost",.*"reason":"(BetterClaim|InUse)"/;
+      await eventually(() => expect(logOf(lab(), leader)).toMatch(stops), {
+        ...WITHIN,
+        what: `${leader} says why it stops`,
+      });
       await expectLeader(lab(), "web", address, other);
       await expectLeaderStays(lab(), {
         name: "web",
