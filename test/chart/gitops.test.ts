@@ -146,6 +146,8 @@ describe("the switch from MetalLB", () => {
       );
       await shell.run(keepTheirs);
       await syncWithFlux(shell, commit, "metallb/release", false);
+      // Until the revert takes effect, MetalLB's speakers have no ServiceAccount to restart with.
+      if (remediation === "{}") await expect(shell.run(deleteOurs)).rejects.toThrow("not found");
       await syncWithFlux(shell, WITH_METALLB, "metallb/release");
       await shell.run(deleteOurs);
       expect(await workloads(), remediation).toBe(ONLY_METALLB);
