@@ -37,9 +37,12 @@ test.each<[string, Partial<Snapshot>, string[]]>([
   ["layer 2 mode serves the Service", {}, ["warning OnlyExcludedNodes bgp"]],
   ["only BGP serves the Service", ONLY_BGP, ["error OnlyExcludedNodes bgp web"]],
   [
-    "there is a second BGPAdvertisement",
-    { ...ONLY_BGP, bgpAdvertisements: [resource("a", {}), resource("b", {})] },
-    ["error OnlyExcludedNodes a web b"],
+    "another BGPAdvertisement is for another pool",
+    {
+      ...ONLY_BGP,
+      bgpAdvertisements: [resource("a", { ipAddressPools: ["other"] }), resource("b", {})],
+    },
+    ["error OnlyExcludedNodes b web", "warning OnlyExcludedNodes a"],
   ],
   [
     "the advertisement leaves out the worker",

@@ -39,6 +39,7 @@ const INDEPENDENT = new Set([
   "ExternalIpConflict",
   "GatewayInPool",
   "NoNodeSelected",
+  "OnlyExcludedNodes",
   "PoolInsideNetwork",
   "PoolOutsideNetwork",
   "UnknownAnnotation",
