@@ -5,6 +5,7 @@ import {
   bgpPeers,
   nodes,
   pods,
+  serviceBgpStatuses,
   speakerStatuses,
 } from "../../../lib/kube/objects.ts";
 import { speakerStatusOf } from "../../../lib/status/speaker-status.ts";
@@ -329,4 +330,33 @@ test("the metrics show no announcement if the advertisement's only peer is misty
   }
   await cluster.clock.advance(1_000);
   expect(await metrics()).not.toContain('protocol="bgp"');
+});
+
+test("a speaker withdraws its routes while its Node is deleted", async () => {
+  const { api, clock, router } = cluster;
+  const sessions = [...router.connections];
+  const routeCounts = async (): Promise<number[]> => {
+    await clock.advance(3_000);
+    return sessions.map(({ routes }) => routes.size);
+  };
+  api.remove(nodes, { name: "node1" });
+  expect(await routeCounts()).toEqual([0, 1]);
+  expect(api.peekAll(serviceBgpStatuses)).toMatchObject([{ status: { node: "node2" } }]);
+
+  addService(api, "svc2", "172.20.255.201");
+  expect(await routeCounts()).toEqual([0, 2]);
+
+  api.put(nodes, { metadata: { name: "node1" } });
+  expect(await routeCounts()).toEqual([2, 2]);
+});
+
+test("a speaker that starts before its Node exists connects only when it does", async () => {
+  const { api, clock, router } = cluster;
+  api.remove(nodes, { name: "node3" });
+  await cluster.start("node3");
+  expect(router.connections).toHaveLength(2);
+
+  api.put(nodes, { metadata: { name: "node3" } });
+  await clock.advance(3_000);
+  expect(router.connections.map(({ routes }) => routes.size)).toEqual([1, 1, 1]);
 });

@@ -5,8 +5,8 @@ import type { BgpContext, ServiceWithEndpoints } from "../../../lib/placement/bg
 /** The inputs for this node's BGP routes: the pools, the Node, and the Services. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {
   /**
-   * The load balancer Services. The cost grows with their number, so BGP calls this only if the
-   * node has a peer.
+   * The load balancer Services, or none while the Node is deleted. The cost grows with their
+   * number, so BGP calls this only if the node has a peer.
    */
   services(): readonly ServiceWithEndpoints[];
 }
