@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, execFile, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
+import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -202,8 +203,10 @@ export class PodBackends {
 
   #addressLines(verb: "replace" | "del", number: number): string[] {
     const lengths = byFamily<number>(this.#host, POD_PREFIX_LENGTH.ipv4, POD_PREFIX_LENGTH.ipv6);
+    // Without "nodad", a new IPv6 address is tentative for a moment, even with accept_dad=0, and
+    // the pod's server can't listen on it.
     return this.#addresses(number).map(
-      (ip, index) => `addr ${verb} ${ip}/${lengths[index]} dev eth0`,
+      (ip, index) => `addr ${verb} ${ip}/${lengths[index]} dev eth0${isIPv6(ip) ? " nodad" : ""}`,
     );
   }
 
