@@ -36,6 +36,13 @@ const ADVERTISEMENT = JSON.stringify({
   spec: { ipAddressPools: ["lan"], interfaces: ["eth1"] },
 });
 
+const PEER = JSON.stringify({
+  apiVersion: "metallb.io/v1beta2",
+  kind: "BGPPeer",
+  metadata: { name: "router", namespace: NAMESPACE },
+  spec: { myASN: 64512, peerASN: 64513, peerAddress: "192.0.2.1" },
+});
+
 const STEP_BY_STEP = { ...WITHOUT_PODS, " --wait": "", "oci://REGISTRY/herald": "charts/herald" };
 
 const FROM_MANIFESTS = {
@@ -136,15 +143,26 @@ describe.each([
     // No pod answers for the webhooks, so they must not be required for the first resource.
     await shell.run("kubectl apply -f -", manifests.replaceAll("Policy: Fail", "Policy: Ignore"));
     await configureMetalLb();
+    await shell.run("kubectl apply --filename -", PEER);
     await applyManifests();
     const uid = await read("l2advertisements", "..uid");
+    const sendBothFamilies = (): Promise<string> =>
+      shell.run(`kubectl patch bgppeers.metallb.io router ${HERE} --type=merge \
+        --patch '{"spec": {"dualStackAddressFamily": true}}'`);
 
+    // Steps 1 and 3, at first without the patch that removes MetalLB's webhooks.
     await guide.run("Switch step by step", (step) =>
-      step.includes("--replicas=0") || step.includes("helm upgrade") ? step : "",
+      step.includes("--replicas=0") || step.includes("helm upgrade")
+        ? step.replace("kubectl patch", "echo")
+        : "",
     );
     expect(await webhookProblems()).toMatchObject([
       { message: expect.stringMatching(/: \w+\.metallb\.io and \w+\.metallb\.io\.$/) },
     ]);
+    await expect(sendBothFamilies()).rejects.toThrow("bgppeersvalidationwebhook");
+    await guide.run("Switch step by step", (step) => (step.includes("helm upgrade") ? step : ""));
+    await sendBothFamilies();
+    expect(await read("bgppeers.metallb.io/router", ".spec.dualStackAddressFamily")).toBe("true");
     await guide.run("Switch step by step", (step) =>
       step.includes("delete daemonsets") ? `metallb=app=metallb\n${twice(step)}` : "",
     );
@@ -215,6 +233,28 @@ describe.each([
       kubectl label clusterrole frr-k8s-daemon-role app.kubernetes.io/part-of=frr-k8s`);
     await guide.run("Switch step by step", (step) => (step.includes("helm ") ? "" : step));
     await shell.run("kubectl get clusterrole frr-k8s-daemon-role");
+  });
+
+  test("lists what a Service requests before a switch, and its state afterward", async () => {
+    const ingress = [{ ip: "192.0.2.1" }, { ip: "2001:db8::1" }];
+    const conditions = [
+      { type: "metallb.io/AddressAssigned", status: "True", reason: "Assigned" },
+      { type: "metallb.io/Announced", status: "False", reason: "NoPods" },
+    ].map((each) => ({ ...each, message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }));
+    const status = JSON.stringify({ status: { loadBalancer: { ingress }, conditions } });
+    await shell.run(`
+      kubectl create service loadbalancer web --tcp=80 ${HERE}
+      kubectl annotate service web ${HERE} \
+        metallb.io/loadBalancerIPs=192.0.2.9 metallb.io/address-pool=lan
+      kubectl patch service web ${HERE} --subresource=status --patch '${status}'`);
+
+    const guide = open("migrate-step-by-step", {});
+    expect(await guide.run("If your MetalLB is older than 0.15")).toBe(
+      `${NAMESPACE}/web has 192.0.2.1 2001:db8::1, requests 192.0.2.9 lan\n`,
+    );
+    expect(
+      await guide.run("Switch step by step", (step) => (step.includes("get pods") ? step : "")),
+    ).toBe(`${NAMESPACE}/web 192.0.2.1 2001:db8::1 False NoPods\n`);
   });
 
   test("removes the finalizer of ServiceLB in all namespaces, and no other", async () => {
