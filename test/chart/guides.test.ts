@@ -245,12 +245,13 @@ describe.each([
     await shell.run(`
       kubectl create service loadbalancer web --tcp=80 ${HERE}
       kubectl annotate service web ${HERE} \
-        metallb.io/loadBalancerIPs=192.0.2.9 metallb.io/address-pool=lan
+        metallb.io/loadBalancerIPs=192.0.2.9 metallb.io/address-pool=new \
+        metallb.universe.tf/ip-allocated-from-pool=old
       kubectl patch service web ${HERE} --subresource=status --patch '${status}'`);
 
     const guide = open("migrate-step-by-step", {});
     expect(await guide.run("If your MetalLB is older than 0.15")).toBe(
-      `${NAMESPACE}/web has 192.0.2.1 2001:db8::1, requests 192.0.2.9 lan\n`,
+      `${NAMESPACE}/web has 192.0.2.1 2001:db8::1 from old, requests 192.0.2.9 new\n`,
     );
     expect(
       await guide.run("Switch step by step", (step) => (step.includes("get pods") ? step : "")),
