@@ -226,6 +226,16 @@ describe("who may announce", () => {
       ["node2"],
     ],
     [
+      "a pod that ends keeps its node while only an unselected node has a ready one",
+      {
+        service: service({ localTraffic: true }),
+        endpoints: [{ nodeName: "node1", ready: false, serving: true }, ...ready],
+        config: config(advertisement({ nodeSelectors: [label("rack", "a")] })),
+        nodes: [node("node1", { labels: { rack: "a" } }), node("node2")],
+      },
+      ["node1"],
+    ],
+    [
       "without a ready pod, those that end and still serve are used",
       {
         service: service({ localTraffic: true }),
@@ -323,11 +333,14 @@ describe("who may announce", () => {
     expect(names(evaluate(parts))).toEqual(candidates);
   });
 
-  test("includes a last resort that has the only pods of a Service with the policy Local", () => {
+  test("includes a last resort that has the only ready pod of a Service with Local", () => {
     const labels = { [EXCLUDE_LABEL]: "", [CONTROL_PLANE_LABEL]: "" };
     const eligibility = evaluate({
       service: service({ localTraffic: true }),
-      endpoints: [{ nodeName: "node1", ready: true }],
+      endpoints: [
+        { nodeName: "node1", ready: true },
+        { nodeName: "node2", ready: false, serving: true },
+      ],
       nodes: [node("node1", { labels }), node("node2")],
     });
     expect(eligibility).toMatchObject({ candidates: [{ node: "node1", isLastResort: true }] });

@@ -27,7 +27,8 @@ class Speaker {
     });
     forwarding.apiService = { address: "10.96.0.1", port: 6443 };
     const onChange = (): void => void (this.changes += 1);
-    this.#timing = new RouteTiming({ clock: this.clock, log: silentLogger, forwarding, onChange });
+    const options = { forwarding, onChange, mayAdvertise: () => true };
+    this.#timing = new RouteTiming({ clock: this.clock, log: silentLogger, ...options });
   }
 
   routes(...services: ServiceWithEndpoints[]): Route[] {

@@ -27,11 +27,13 @@ export interface RouteTimingOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly forwarding: ForwardingWait;
+  /** Whether the configuration lets a node send the Service's route to any peer. */
+  readonly mayAdvertise: (node: string, service: ServiceWithEndpoints) => boolean;
   /** Called when `choose` would return something else, because time has passed. */
   readonly onChange: () => void;
 }
 
-/** Delays new routes until kube-proxy has rules, and briefly keeps routes to terminating pods. */
+/** Delays new routes until kube-proxy has rules, and keeps routes to terminating pods. */
 export class RouteTiming {
   readonly #options: RouteTimingOptions;
   /**
@@ -39,8 +41,13 @@ export class RouteTiming {
    * with one of its addresses.
    */
   #planned: ReadonlyMap<string, { readonly ip: string; readonly isWaiting: boolean }> = new Map();
-  /** For each Service with a pod on this node: since when another node has had a ready pod. */
-  #othersSince: ReadonlyMap<string, Instant> = new Map();
+  /** For each Service with a ready pod on this node: since when each node has had one. */
+  #readySince: ReadonlyMap<string, ReadonlyMap<string, Instant>> = new Map();
+  /**
+   * For each Service with only terminating pods on this node: when another node has taken over, or
+   * will have. The time stays when the ready pod moves on, so that the route doesn't return.
+   */
+  #takeoverAt: ReadonlyMap<string, Instant> = new Map();
   /** When the next route to a terminating pod is withdrawn. */
   #endsAt: Instant | undefined;
   #timer: Timer | undefined;
@@ -84,28 +91,40 @@ export class RouteTiming {
   }
 
   /**
-   * Counts the terminating pods on this node as ready, until another node has had a ready pod for
-   * TAKEOVER_MS.
+   * Counts the terminating pods on this node as ready, until a node that may advertise the Service
+   * has had a ready pod for TAKEOVER_MS.
    */
   #keepTerminating(
     services: readonly ServiceWithEndpoints[],
     node: string,
     now: Instant,
   ): readonly ServiceWithEndpoints[] {
-    const othersSince = new Map<string, Instant>();
+    const readySince = new Map<string, ReadonlyMap<string, Instant>>();
+    const takeoverAt = new Map<string, Instant>();
     this.#endsAt = undefined;
     const result = services.map(({ info, serving }) => {
       const { nodes, terminating } = serving;
       const hasPodHere = nodes.has(node) || terminating.has(node);
       if (!info.localTraffic || !hasPodHere) return { info, serving };
-      const since = this.#othersSince.get(info.key) ?? now;
-      if ([...nodes.keys()].some((other) => other !== node)) othersSince.set(info.key, since);
-      const hasOnlyTerminatingPods = terminating.has(node) && !nodes.has(node);
-      if (!hasOnlyTerminatingPods || now >= since + TAKEOVER_MS) return { info, serving };
-      this.#endsAt = earliest(this.#endsAt, since + TAKEOVER_MS);
+      const since = (each: string): Instant => this.#readySince.get(info.key)?.get(each) ?? now;
+      if (nodes.has(node)) {
+        readySince.set(info.key, new Map(nodes.keys().map((each) => [each, since(each)])));
+        return { info, serving };
+      }
+      // Ask only now: `mayAdvertise` parses all BGP resources, which takes 1 ms with 1,000 peers.
+      const successor = [...nodes.keys()]
+        .sort((a, b) => since(a) - since(b))
+        .find((other) => this.#options.mayAdvertise(other, { info, serving }));
+      if (successor !== undefined) {
+        const at = this.#takeoverAt.get(info.key) ?? since(successor) + TAKEOVER_MS;
+        takeoverAt.set(info.key, at);
+        if (now >= at) return { info, serving };
+        this.#endsAt = earliest(this.#endsAt, at);
+      }
       return { info, serving: { ...serving, nodes: new Map([...nodes, ...terminating]) } };
     });
-    this.#othersSince = othersSince;
+    this.#readySince = readySince;
+    this.#takeoverAt = takeoverAt;
     return result;
   }
 

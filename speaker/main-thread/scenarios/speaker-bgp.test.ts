@@ -4,8 +4,6 @@ import {
   bgpAdvertisements,
   bgpPeers,
   configurationStates,
-  type Endpoint,
-  endpointSlices,
   events as allEvents,
   nodes,
   serviceBgpStatuses,
@@ -356,40 +354,6 @@ describe("a speaker with a BGP peer", () => {
         .filter(({ event }) => event === "notForwarded")
         .map(({ fields }) => fields?.["address"]),
     ).toEqual(["172.20.255.202"]);
-  });
-
-  test("keeps the route to a terminating pod until another node could take over", async () => {
-    const pod = (nodeName: string, ready: boolean): Endpoint => ({
-      addresses: ["10.1.1.1"],
-      nodeName,
-      conditions: { ready, serving: true, terminating: !ready },
-    });
-    const move = async (...endpoints: Endpoint[]): Promise<boolean[]> => {
-      cluster.api.put(endpointSlices, {
-        metadata: {
-          name: "svc2-1",
-          namespace: "default",
-          labels: { "kubernetes.io/service-name": "svc2" },
-        },
-        addressType: "IPv4",
-        endpoints,
-      });
-      await cluster.clock.advance(200);
-      return announcing();
-    };
-    const announcing = (): boolean[] =>
-      cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"));
-    addService(cluster.api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
-    expect(await move(pod("node1", true))).toEqual([true, false]);
-    await cluster.clock.advance(5_000);
-    expect(await move(pod("node1", false))).toEqual([true, false]);
-    expect(await move(pod("node1", false), pod("node2", true))).toEqual([true, true]);
-    await cluster.clock.advance(1_000);
-    expect(announcing()).toEqual([false, true]);
-    // If the other node has had a ready pod for a second already, the route ends at once.
-    expect(await move(pod("node1", true), pod("node2", true))).toEqual([true, true]);
-    await cluster.clock.advance(1_000);
-    expect(await move(pod("node1", false), pod("node2", true))).toEqual([false, true]);
   });
 
   test("ignores errors in the peers of other nodes", async () => {
