@@ -17,7 +17,7 @@ import {
   syncWithFlux,
   syncWithK3s,
 } from "./gitops-tools.ts";
-import { LocalTerminal, WITHOUT_PODS } from "./terminal.ts";
+import { LocalTerminal, METALLB_ANNOUNCES, WITHOUT_PODS } from "./terminal.ts";
 
 const SWITCH_PAGE = "docs/guides/migrate-with-gitops.md";
 const WITH_HELM = "Switch with Flux or k3s";
@@ -149,7 +149,7 @@ describe("the switch from MetalLB", () => {
       // Until the revert takes effect, MetalLB's speakers have no ServiceAccount to restart with.
       if (remediation === "{}") await expect(shell.run(deleteOurs)).rejects.toThrow("not found");
       await syncWithFlux(shell, WITH_METALLB, "metallb/release");
-      await shell.run(deleteOurs);
+      await shell.run(afterAnnouncement(deleteOurs));
       expect(await workloads(), remediation).toBe(ONLY_METALLB);
       expect([await read("daemonsets", "uid"), await poolIds()]).toEqual([speakers, pools]);
     }
@@ -203,9 +203,16 @@ async function goBack({ sync, path }: Tool): Promise<void> {
   const [keepOurs, deleteOurs] = commandsBelow("Go back to MetalLB");
   await shell.run(keepOurs);
   await sync(shell, WITH_METALLB, path);
+  // No pod runs here, so no speaker of MetalLB has announced a Service.
+  await expect(shell.run(deleteOurs)).rejects.toThrow(/^0$/m);
   expect(await workloads()).toBe(`metallb-controller ${BOTH_SPEAKERS}`);
-  await shell.run(deleteOurs);
+  await shell.run(afterAnnouncement(deleteOurs));
   expect(await workloads()).toBe(ONLY_METALLB);
+}
+
+/** Makes a command behave as if a speaker of MetalLB had announced a Service. */
+function afterAnnouncement(command: string): string {
+  return command.replace("kubectl logs", METALLB_ANNOUNCES["kubectl logs"]);
 }
 
 function edited(repository: Repository, edit: (text: string) => string): Repository {

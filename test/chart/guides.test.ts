@@ -4,16 +4,24 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { helm4Path, oldestMetalLbManifests, programPath } from "../../lab/programs.ts";
+import { CHECKOUT, helm4Path, oldestMetalLbManifests, programPath } from "../../lab/programs.ts";
 import { foreignWebhooks } from "../../lib/diagnosis/checks/webhook-problems.ts";
 import type { Problem } from "../../lib/diagnosis/problem.ts";
 import type { ValidatingWebhookConfiguration } from "../../lib/kube/objects.ts";
+import { EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 import { CHART } from "../../scripts/chart-render.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { metalLbChart, metalLbManifests } from "../peers/metallb/installation.ts";
 import { HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
-import { LocalTerminal, TIMEOUT_MS, twice, withFailures, WITHOUT_PODS } from "./terminal.ts";
+import {
+  LocalTerminal,
+  METALLB_ANNOUNCES,
+  TIMEOUT_MS,
+  twice,
+  withFailures,
+  WITHOUT_PODS,
+} from "./terminal.ts";
 
 const GLOBAL = "clusterroles,clusterrolebindings,validatingwebhookconfigurations";
 
@@ -150,6 +158,11 @@ describe.each([
       shell.run(`kubectl patch bgppeers.metallb.io router ${HERE} --type=merge \
         --patch '{"spec": {"dualStackAddressFamily": true}}'`);
 
+    // The page's value for control plane nodes is set once, and must survive a repeated step 3.
+    const page = readFileSync(join(CHECKOUT, "docs/guides/migrate-step-by-step.md"), "utf8");
+    const [, value, file] = /write `(.*?)` into `(.*?)`/.exec(page) ?? expect.fail("no value");
+    await guide.run("If your MetalLB is older than 0.15", () => `echo '${value}' >${file}`);
+
     // Steps 1 and 3, at first without the patch that removes MetalLB's webhooks.
     await guide.run("Switch step by step", (step) =>
       step.includes("--replicas=0") || step.includes("helm upgrade")
@@ -161,6 +174,7 @@ describe.each([
     ]);
     await expect(sendBothFamilies()).rejects.toThrow("bgppeersvalidationwebhook");
     await guide.run("Switch step by step", (step) => (step.includes("helm upgrade") ? step : ""));
+    expect(await read("daemonset/herald-speaker", "..args")).toContain("--ignore-exclude-lb");
     await sendBothFamilies();
     expect(await read("bgppeers.metallb.io/router", ".spec.dualStackAddressFamily")).toBe("true");
     await guide.run("Switch step by step", (step) =>
@@ -192,12 +206,13 @@ describe.each([
   if (name === "Helm 3") return;
 
   test("replaces MetalLB's release and returns to it, with every step repeated", async () => {
-    const guide = open("migrate-step-by-step", {
+    const replacements = {
       ...STEP_BY_STEP,
       "daemonset/metallb-speaker": "daemonset/lb-speaker",
       // Without a garbage collector, the DaemonSet would keep its finalizer.
       " --cascade=orphan": "",
-    });
+    };
+    const guide = open("migrate-step-by-step", { ...replacements, ...METALLB_ANNOUNCES });
     await installMetalLbChart();
     const before = await objectsWith("app.kubernetes.io/instance=metallb");
 
@@ -209,6 +224,12 @@ describe.each([
     expect(await objectsWith("app.kubernetes.io/instance=metallb")).toEqual(before);
     expect(await read("deployment/lb-controller", ".spec.replicas")).toBe("1");
     expect(await read("l2advertisements", ".items[*].metadata.name")).toBe("lan");
+
+    // No pod runs here, so the real logs have no announcement, and the last step stops.
+    const lastStep = open("migrate-step-by-step", replacements).run("Undo the steps", (step) =>
+      step.includes("delete pods") ? step : "",
+    );
+    await expect(lastStep).rejects.toThrow(/^0$/m);
   });
 
   test("replaces MetalLB's manifests with frr-k8s after an attempt that was killed", async () => {
@@ -246,16 +267,32 @@ describe.each([
       kubectl create service loadbalancer web --tcp=80 ${HERE}
       kubectl annotate service web ${HERE} \
         metallb.io/loadBalancerIPs=192.0.2.9 metallb.io/address-pool=new \
+        metallb.io/allow-shared-ip=web metallb.universe.tf/allow-shared-ip=home \
         metallb.universe.tf/ip-allocated-from-pool=old
       kubectl patch service web ${HERE} --subresource=status --patch '${status}'`);
 
     const guide = open("migrate-step-by-step", {});
     expect(await guide.run("If your MetalLB is older than 0.15")).toBe(
-      `${NAMESPACE}/web has 192.0.2.1 2001:db8::1 from old, requests 192.0.2.9 new\n`,
+      `${NAMESPACE}/web has 192.0.2.1 2001:db8::1 from old with key "home", ` +
+        'requests 192.0.2.9 new with key "web"\n',
     );
     expect(
       await guide.run("Switch step by step", (step) => (step.includes("get pods") ? step : "")),
     ).toBe(`${NAMESPACE}/web 192.0.2.1 2001:db8::1 False NoPods\n`);
+  });
+
+  test("removes the exclusion label before the way back, but only where it's false", async () => {
+    for (const value of ["false", "true", ""]) {
+      const metadata = { name: `node-${value || "empty"}`, labels: { [EXCLUDE_LABEL]: value } };
+      await shell.run(
+        "kubectl apply -f -",
+        JSON.stringify({ apiVersion: "v1", kind: "Node", metadata }),
+      );
+    }
+    await open("migrate-from-metallb", {}).run("Before you go back", twice);
+    expect(await read(`nodes --selector '!${EXCLUDE_LABEL}'`, "..metadata.name")).toBe(
+      "node-false",
+    );
   });
 
   test("removes the finalizer of ServiceLB in all namespaces, and no other", async () => {

@@ -13,7 +13,7 @@ import { PageCommands } from "../lab/page-commands.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { compatibleChart, Release } from "../peers/metallb/release.ts";
 import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
-import { LocalTerminal, WITHOUT_PODS } from "./terminal.ts";
+import { LocalTerminal, METALLB_ANNOUNCES, WITHOUT_PODS } from "./terminal.ts";
 
 /**
  * MetalLB's default values, which include FRR. Only the webhook is optional here, because no pod
@@ -162,7 +162,10 @@ test("replaces the chart of MetalLB 0.16 with its defaults, and returns to it", 
 
   await guide.run("3. Delete MetalLB's speakers");
   await writeCertificates("herald");
-  await guide.run("After a complete switch");
+  // No pod runs here, so no speaker of MetalLB has announced a Service.
+  await expect(guide.run("After a complete switch")).rejects.toThrow(/^0$/m);
+  expect(await daemonSets()).toContain("metallb-herald-speaker");
+  await openGuide(shell, METALLB_ANNOUNCES).run("After a complete switch");
   expect(await daemonSets()).toBe("metallb-frr-k8s metallb-speaker");
   expect([await objectsOf("metallb"), await usersResources()]).toEqual([objects, resources]);
 });
@@ -194,6 +197,7 @@ test("keeps frr-k8s while it has routers, and leads to the steps that work", asy
 
   const guide = new PageCommands(shell, "docs/guides/migrate-step-by-step.md", {
     ...WITHOUT_PODS,
+    ...METALLB_ANNOUNCES,
     " --wait": "",
     "oci://REGISTRY/herald": "charts/herald",
   });

@@ -16,6 +16,9 @@ const MAX_OUTPUT = 16 * 1024 * 1024;
 /** Replacements for the commands that would wait for pods. */
 export const WITHOUT_PODS = { "rollout status": "get" } as const;
 
+/** A replacement for the logs of MetalLB's speakers, in which the way back looks for this line. */
+export const METALLB_ANNOUNCES = { "kubectl logs": "echo service has IP, announcing" } as const;
+
 /** Runs shell commands on this machine, with kubectl and Helm set up for a test's API server. */
 export class LocalTerminal implements Terminal {
   readonly kubeconfig: string;

@@ -54,8 +54,10 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     assert.match(await lab.kubectl(["get", "events", "-A", reason]), /metallb-speaker/);
     await expectConversion(lab);
 
-    const goBack = (): Promise<string> => guide.run("After a complete switch");
-    expectServed(await observe("the way back", addresses, goBack));
+    const undone = await observe("the way back", addresses, () =>
+      goBack(guide, "After a complete switch"),
+    );
+    expectServed(undone);
     await expectSameAddresses();
     left = addresses;
   });
@@ -86,7 +88,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     });
     expectUndisturbed(upgraded);
     const undone = await observe("the way back", addresses, () =>
-      lab.changeRelease(() => guide.run("Undo the steps")),
+      lab.changeRelease(() => goBack(guide, "Undo the steps")),
     );
     expectServed(undone);
     await expectSameAddresses();
@@ -103,6 +105,23 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     return impact;
   }
 });
+
+/**
+ * Follows a guide's way back to MetalLB. Its last command stops and prints 0 if MetalLB's speakers
+ * have announced nothing yet. The guides then say to try again.
+ */
+async function goBack(guide: PageCommands, heading: string): Promise<void> {
+  try {
+    await guide.run(heading);
+  } catch (error) {
+    if (!/^0$/m.test(String(error))) throw error;
+    const lastCommand = (step: string): string => (step.includes("kubectl logs") ? step : "");
+    await eventually(() => guide.run(heading, lastCommand), {
+      ...BUDGET,
+      what: "a speaker of MetalLB to announce a Service",
+    });
+  }
+}
 
 /**
  * Asserts that both clients could open new connections throughout, apart from the few that a busy
