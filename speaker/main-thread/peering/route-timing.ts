@@ -41,7 +41,7 @@ export class RouteTiming {
    * with one of its addresses.
    */
   #planned: ReadonlyMap<string, { readonly ip: string; readonly isWaiting: boolean }> = new Map();
-  /** For each Service with a ready pod on this node: since when each node has had one. */
+  /** For each Service with a usable pod on this node: since when each node has had one. */
   #readySince: ReadonlyMap<string, ReadonlyMap<string, Instant>> = new Map();
   /**
    * For each Service with only terminating pods on this node: when another node has taken over, or
@@ -111,7 +111,7 @@ export class RouteTiming {
         readySince.set(info.key, new Map(nodes.keys().map((each) => [each, since(each)])));
         return { info, serving };
       }
-      // Ask only now: `mayAdvertise` parses all BGP resources, which takes 1 ms with 1,000 peers.
+      // `mayAdvertise` parses the BGP resources, which is too slow to do for every Service.
       const successor = [...nodes.keys()]
         .sort((a, b) => since(a) - since(b))
         .find((other) => this.#options.mayAdvertise(other, { info, serving }));

@@ -71,15 +71,31 @@ test("the route stays until another node could take over", async () => {
   expect(await setPods(...pods)).toEqual([false, true]);
 });
 
+test("a newer ready pod doesn't prolong the takeover", async () => {
+  labelNode3({});
+  await setPods(ready("node1"), ready("node2"));
+  await cluster.clock.advance(5_000);
+  const pods = [terminating("node1"), ready("node3"), ready("node2")];
+  expect(await setPods(...pods)).toEqual([false, true]);
+});
+
 const EDGE = { nodeSelectors: [{ matchLabels: { edge: "" } }] };
 const OTHERS = {
   nodeSelectors: [{ matchExpressions: [{ key: "edge", operator: "DoesNotExist" }] }],
 };
 
-test.each<[string, () => void]>([
+test.each<[string, () => unknown]>([
   ["is excluded", () => labelNode3({ [EXCLUDE_LABEL]: "" })],
   ["was deleted", () => cluster.api.remove(nodes, { name: "node3" })],
   ["has no peer", () => putPeer("router", OTHERS)],
+  [
+    "had no peer before the peer's selector became invalid",
+    async () => {
+      putPeer("router", OTHERS);
+      await cluster.clock.advance(200);
+      putPeer("router", { nodeSelectors: [{ matchExpressions: [{ key: "a", operator: "in" }] }] });
+    },
+  ],
   [
     "has a peer only for the other IP family",
     () => {
@@ -104,7 +120,7 @@ test.each<[string, () => void]>([
   ],
 ])("a ready pod doesn't end the route if its node %s", async (_, configure) => {
   labelNode3({ edge: "" });
-  configure();
+  await configure();
   await setPods(ready("node1"), ready("node3"));
   await cluster.clock.advance(5_000);
   expect(await setPods(terminating("node1"), ready("node3"))).toEqual([true, false]);
