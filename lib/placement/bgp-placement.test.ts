@@ -10,12 +10,8 @@ import {
   withBackupRoutes,
 } from "./bgp-routes.ts";
 import { label, node, service } from "./eligibility-fake.ts";
-import {
-  isUsableForBgp,
-  type NodeInfo,
-  type ServiceInfo,
-  servingEndpointsOf,
-} from "./eligibility.ts";
+import { isUsableForBgp, type NodeInfo, type ServiceInfo } from "./eligibility.ts";
+import { servingEndpointsOf } from "./endpoints.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
 import type { Route } from "./route.ts";
 

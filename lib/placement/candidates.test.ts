@@ -4,14 +4,14 @@ import type { Pool } from "../config/config.ts";
 import { parseIpRange } from "../net/ip-address.ts";
 import { advertisement, config, evaluate, label, node, service } from "./eligibility-fake.ts";
 import {
-  advertisementsFor,
   type Candidate,
   AdvertisementCoverage,
   withPreferredNode,
-  servingEndpointsOf,
   withoutPreferredNode,
 } from "./eligibility.ts";
+import { servingEndpointsOf } from "./endpoints.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "./exclusion-label.ts";
+import { advertisementsFor } from "./service-pool.ts";
 
 const lastResort = { [CONTROL_PLANE_LABEL]: "true", [EXCLUDE_LABEL]: "" };
 const cordoned = [node("a", { isCordoned: true }), node("b")];

@@ -6,11 +6,10 @@ import {
   type Eligibility,
   eligibilityOf,
   type EligibilityOptions,
-  type EndpointInfo,
   type NodeInfo,
   type ServiceInfo,
-  servingEndpointsOf,
 } from "./eligibility.ts";
+import { type EndpointInfo, servingEndpointsOf } from "./endpoints.ts";
 
 const here: EligibilityOptions = {
   node: "node1",

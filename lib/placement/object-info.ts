@@ -16,7 +16,8 @@ import {
   SLICE_SERVICE_LABEL,
 } from "../kube/objects.ts";
 import { nonEmpty } from "../non-empty.ts";
-import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligibility.ts";
+import type { ClientSample, NodeInfo, ServiceInfo } from "./eligibility.ts";
+import type { EndpointInfo } from "./endpoints.ts";
 
 /** The fields of a Service that placement depends on. */
 export function serviceInfo(service: Service): ServiceInfo {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { servingEndpointsOf } from "./eligibility.ts";
+import { servingEndpointsOf } from "./endpoints.ts";
 import { endpointInfo } from "./object-info.ts";
 import { comparePriorities, type Priority } from "./order.ts";
 

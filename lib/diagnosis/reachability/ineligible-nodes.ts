@@ -9,8 +9,8 @@ import {
   isUsableForLayer2,
   type NodeInfo,
   type ServiceInfo,
-  type ServingEndpoints,
 } from "../../placement/eligibility.ts";
+import type { ServingEndpoints } from "../../placement/endpoints.ts";
 import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
 

@@ -1,6 +1,6 @@
 /** Reports what each node announces, and what keeps a node from announcing. */
 import { nonEmpty } from "../../non-empty.ts";
-import type { ServingEndpoints } from "../../placement/eligibility.ts";
+import type { ServingEndpoints } from "../../placement/endpoints.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
 import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { describeIneligibility } from "../reachability/ineligible-nodes.ts";

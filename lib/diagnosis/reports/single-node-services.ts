@@ -3,7 +3,7 @@
  * shows them as advice, not as problems.
  */
 import { compareText } from "../../compare-text.ts";
-import { servingEndpointsOf } from "../../placement/eligibility.ts";
+import { servingEndpointsOf } from "../../placement/endpoints.ts";
 import { endpointInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
