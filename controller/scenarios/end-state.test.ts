@@ -141,6 +141,7 @@ async function withSpeakers(): Promise<{ fixture: SequenceCluster; cluster: Clus
   const fixture = await SequenceCluster.begin({ hasReporter: true });
   const { client, clock } = fixture.world;
   const cluster = new Cluster(client, clock);
+  cluster.router.holdTimeSeconds = 0;
   fixture.world.dropPool("my-ippool");
   client.remove(l2Advertisements, { namespace: NAMESPACE, name: "my-l2-advertise" });
   for (const pod of client.peekAll(pods)) {

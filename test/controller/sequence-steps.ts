@@ -320,8 +320,6 @@ const peer = fc.constantFrom(1, 2).chain((router) =>
       myASN: fc.constant(64_512),
       peerASN: fc.constant(64_513),
       peerAddress: fc.constant(`172.20.0.${router}`),
-      // The fake router sends no keepalives.
-      holdTime: fc.constant("0s"),
       peerPort: sometimes(1179),
       nodeSelectors,
     }),

@@ -104,16 +104,17 @@ spec:
                   maximum: 16384
                 holdTime:
                   description: >-
-                    Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
-                    4271, section 4.2). Defaults to three times keepaliveTime. The session resets if
-                    the negotiated hold time changes.
+                    Hold time to propose to the peer, from 3s to 65535s. If unset or 0s, it's three
+                    times keepaliveTime, and at least 3s. If the peer proposes less, that applies
+                    (RFC 4271, section 4.2). The session resets if the negotiated hold time changes.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
                       message: holdTime must be 0s or at least 3s
                 keepaliveTime:
                   description: >-
-                    Interval between KEEPALIVE messages. Defaults to a third of holdTime, or to 30s.
+                    Interval between KEEPALIVE messages. If unset or less than 1s, it's a third of
+                    the hold time, which is 90s by default.
                   type: string
                 routerID:
                   description: >-
@@ -333,16 +334,17 @@ spec:
                   default: 179
                 holdTime:
                   description: >-
-                    Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
-                    4271, section 4.2). Defaults to three times keepaliveTime. The session resets if
-                    the negotiated hold time changes.
+                    Hold time to propose to the peer, from 3s to 65535s. If unset or 0s, it's three
+                    times keepaliveTime, and at least 3s. If the peer proposes less, that applies
+                    (RFC 4271, section 4.2). The session resets if the negotiated hold time changes.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
                       message: holdTime must be 0s or at least 3s
                 keepaliveTime:
                   description: >-
-                    Interval between KEEPALIVE messages. Defaults to a third of holdTime, or to 30s.
+                    Interval between KEEPALIVE messages. If unset or less than 1s, it's a third of
+                    the hold time, which is 90s by default.
                   type: string
                 connectTime:
                   description: >-

@@ -89,7 +89,6 @@ describe("a BGPPeer", () => {
     [{ password: "p", passwordSecret: {} }, { password: { kind: "text", text: "p" } }],
     [{ holdTime: "9s" }, { holdTimeSeconds: 9, keepaliveTimeSeconds: 3 }],
     [{ keepaliveTime: "10s" }, { holdTimeSeconds: 30, keepaliveTimeSeconds: 10 }],
-    [{ holdTime: "0s" }, { holdTimeSeconds: 0, keepaliveTimeSeconds: 0 }],
     [
       { holdTime: "3s", keepaliveTime: "3s" },
       { holdTimeSeconds: 3, keepaliveTimeSeconds: 3 },
@@ -143,11 +142,6 @@ describe("a BGPPeer", () => {
       "spec.keepaliveTime",
       "must not exceed the hold time of 9 s",
     ],
-    [
-      { holdTime: "0s", keepaliveTime: "1s" },
-      "spec.keepaliveTime",
-      "must not exceed the hold time of 0 s",
-    ],
     [{ connectTime: "1500ms" }, "spec.connectTime", "invalid connect time"],
     [{ connectTime: "0s" }, "spec.connectTime", "invalid connect time"],
     [{ password: "p", passwordSecret: { name: "s" } }, "spec.passwordSecret", "set either"],
@@ -167,6 +161,25 @@ describe("a BGPPeer", () => {
     expect(errorsOf({ peers: [peer(spec)] })).toEqual([
       { kind: "BGPPeer", name: "x", path, message: expect.stringContaining(message) },
     ]);
+  });
+
+  test.each([
+    ["0s", undefined, 90, 30],
+    [undefined, "0s", 90, 30],
+    ["0s", "0s", 90, 30],
+    ["0", "-0h0m", 90, 30],
+    ["0s", "10s", 30, 10],
+    [undefined, "300ms", 3, 1],
+    ["0s", "300ms", 3, 1],
+    ["0s", "900ms", 3, 1],
+    [undefined, "900ms", 3, 1],
+    ["900ms", undefined, 3, 1],
+    ["900ms", "300ms", 3, 1],
+    ["1ns", "0s", 3, 1],
+    ["9s", "300ms", 9, 3],
+  ])("keeps its hold timer with the times %s and %s", (holdTime, keepaliveTime, ...expected) => {
+    const read = valid({ peers: [peer({ holdTime, keepaliveTime })] }).peers.get("x");
+    expect([read?.holdTimeSeconds, read?.keepaliveTimeSeconds]).toEqual(expected);
   });
 
   test("may refer to a BFD profile that comes later", () => {

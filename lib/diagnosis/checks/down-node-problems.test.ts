@@ -93,7 +93,7 @@ describe("a node that advertised a route, and has been down for 3 s", () => {
     ["the router has chosen a hold time", {}, { holdTimeSeconds: 9 }, "9 s"],
     ["BFD isn't up", bfd, { bfdStatus: "Down" }, "90 s"],
     ["no other node has this router", { peerAddress: "10.0.0.253" }, {}, "90 s"],
-    ["there is no hold timer", { holdTime: "0s" }, {}, "indefinitely"],
+    ["the router has turned the hold timer off", {}, { holdTimeSeconds: 0 }, "indefinitely"],
   ])("is an error if %s", (_, peer, status, time) => {
     const { problems, services } = reportWith(peer, status);
     expect(problems.find(({ reason }) => reason === "NodeDown")).toMatchObject({

@@ -98,7 +98,7 @@ export function describeStaleRoutes(routes: readonly StaleRoute[]): string {
   const nodes = [...new Set(routes.map(({ node }) => node))];
   const times = new Set(routes.map(({ holdTimeSeconds }) => holdTimeSeconds));
   const end = times.has(0)
-    ? "indefinitely, because the hold time is 0"
+    ? "indefinitely, because the router has chosen a hold time of 0"
     : `until the hold time of ${Math.max(...times)} s expires`;
   return (
     `The ${routers.length === 1 ? "router" : "routers"} ${listOf(routers)} can keep sending ` +

@@ -304,9 +304,10 @@ describe("a speaker with a BGP peer", () => {
   });
 
   test("notices a new address of the node also without a hold timer", async () => {
+    cluster.router.holdTimeSeconds = 0;
     cluster.api.put(bgpPeers, {
       metadata: { name: "second", namespace },
-      spec: { ...spec, peerAddress: "172.20.0.2", holdTime: "0s" },
+      spec: { ...spec, peerAddress: "172.20.0.2" },
     });
     await cluster.clock.advance(3_000);
     const connections = cluster.router.connections.filter(
