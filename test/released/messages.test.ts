@@ -1,13 +1,24 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { Envelopes } from "../../speaker/election/messages/envelope.ts";
-import { MESSAGES } from "./messages.ts";
-import { readSamples } from "./samples.ts";
+import { decodeMessage, encodeMessage } from "../../speaker/election/messages/message.ts";
+import {
+  createProbeToken,
+  decodeLeaderToken,
+  encodeLeaderToken,
+  readToken,
+} from "../../speaker/layer2/probe-token.ts";
+import { digestOf, LEADERS, MESSAGES } from "./messages.ts";
+import { readSamples, readSamplesOfAllVersions } from "./samples.ts";
 
 type Recordings = Readonly<Record<string, readonly string[]>>;
 
-const { encrypted, plain } =
-  readSamples<Record<"encrypted" | "plain", Recordings>>("0.1.0/datagrams.yaml");
+const { encrypted, plain, digest, tokens } = readSamples<{
+  encrypted: Recordings;
+  plain: Recordings;
+  digest: number;
+  tokens: { probe: string; replies: string[] };
+}>("0.1.0/datagrams.yaml");
 const KEY = new Uint8Array(32).fill(1);
 const ALL = Object.entries(MESSAGES);
 
@@ -39,3 +50,25 @@ test.each(ALL.filter(([name]) => name in plain))(
     expect(written.map(contentOf)).toMatchObject(datagramsOf(plain, name).map(contentOf));
   },
 );
+
+test.each(
+  readSamplesOfAllVersions<object>("messages.yaml").flatMap((each) => Object.entries(each)),
+)("a speaker drops no field of the JSON text of %s", (_, sample: object) => {
+  const message = decodeMessage(JSON.stringify(sample)) ?? expect.unreachable();
+  expect(JSON.parse(encodeMessage(message))).toMatchObject(sample);
+});
+
+test("a speaker has the digest of 0.1.0 for the same records", () => {
+  // With another one, the two versions would exchange all their records again and again.
+  expect(digestOf(MESSAGES.gossip.records)).toBe(digest);
+});
+
+test("a speaker reads and writes the tokens of 0.1.0 in ARP and NDP", () => {
+  const read = (hex: string): Uint8Array =>
+    readToken(Buffer.from(hex, "hex")) ?? expect.unreachable();
+  const hexOf = (token: Uint8Array): string => Buffer.from(token).toString("hex");
+  const probe = read(tokens.probe);
+  expect(hexOf(createProbeToken({ next: () => 0.5 }))).toBe(tokens.probe);
+  expect(tokens.replies.map((reply) => decodeLeaderToken(read(reply), probe))).toEqual(LEADERS);
+  expect(LEADERS.map((leader) => hexOf(encodeLeaderToken(probe, leader)))).toEqual(tokens.replies);
+});

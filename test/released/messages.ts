@@ -1,11 +1,13 @@
 /** One message of each kind, with all fields and states of version 0.1.0. */
 
+import { Gossip, type GossipOptions } from "../../speaker/election/gossip.ts";
 import type {
   Body,
   Claim,
   MemberRecord,
   Message,
 } from "../../speaker/election/messages/message.ts";
+import type { LeaderIdentity } from "../../speaker/layer2/probe-token.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:01");
@@ -49,6 +51,7 @@ export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Messag
         hasQuorum: true,
         isStopping: false,
         ignoresCordon: true,
+        hasLostKubeProxy: true,
         interfaces: [
           {
             name: "eth0",
@@ -59,6 +62,8 @@ export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Messag
             ],
             hasIpv6: true,
             isSecondary: false,
+            isNew: true,
+            former: { addresses: [{ address: "192.0.2.2", prefixLength: 24 }], hasIpv6: false },
           },
           {
             name: "br0",
@@ -67,6 +72,7 @@ export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Messag
             hasIpv6: false,
             isSecondary: true,
             isHostOnly: true,
+            isLost: true,
           },
         ],
         macs: [MAC],
@@ -76,6 +82,7 @@ export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Messag
         { address: "192.0.2.11", state: "leader", term: 2 },
         { address: "192.0.2.12", state: "releasing", term: 3, successor: "b" },
         { address: "2001:db8::13", state: "conflict", term: 4, mac: MAC },
+        { address: "192.0.2.15", state: "former", term: 5 },
       ],
       removed: ["192.0.2.14"],
     },
@@ -85,3 +92,23 @@ export const MESSAGES: Record<Body["kind"] | "directPing" | "longUpdate", Messag
     update: { publisher: "a", base: 0, version: 1, claims: manyClaims, removed: [] },
   }),
 };
+
+/** What leaders say in their replies to a probe, with each flag once. */
+export const LEADERS: readonly LeaderIdentity[] = [
+  { hasQuorum: true, isSynced: false, mac: MAC },
+  { hasQuorum: false, isSynced: true, mac: MAC },
+  { hasQuorum: false, isSynced: false, isUnsure: true, mac: MAC },
+];
+
+/** The digest of a speaker that knows exactly these records, of which the first is its own. */
+export function digestOf([own, ...others]: readonly MemberRecord[]): number {
+  const recordOf = (name: string): MemberRecord | undefined =>
+    [own, ...others].find((each) => each?.node === name);
+  const gossip = new Gossip({
+    membership: { node: own?.node, all: () => others, rumorAbout: recordOf },
+    own,
+    peers: { versionOf: (node: string) => recordOf(node)?.version },
+  } as unknown as GossipOptions);
+  gossip.updateDigest();
+  return gossip.digest;
+}

@@ -1,13 +1,20 @@
 /**
- * Reads the samples: messages and statuses that a released version has written. During an upgrade,
+ * Reads the samples: messages and objects that a released version has written. During an upgrade,
  * two versions read each other's. So if a test with a sample fails, change the code, not the
  * sample.
+ *
+ * Each release has a directory. The fields that are new since the last release are in `next/`.
  */
 
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { load } from "js-yaml";
 
 /** Parses a YAML file of samples, such as "0.1.0/statuses.yaml". */
 export function readSamples<T>(file: string): T {
   return load(readFileSync(new URL(file, import.meta.url), "utf8")) as T;
+}
+
+/** Parses the files with this name, such as "statuses.yaml", of all versions. */
+export function readSamplesOfAllVersions<T>(name: string): T[] {
+  return globSync(`*/${name}`, { cwd: import.meta.dirname }).map((file) => readSamples<T>(file));
 }

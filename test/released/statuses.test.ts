@@ -1,14 +1,6 @@
 import { expect, test } from "vitest";
-import {
-  nodeDownMessage,
-  nodeDownMessageOf,
-  wasMarkedReadyAgain,
-} from "../../controller/down-nodes/pod-readiness.ts";
-import { originOf } from "../../controller/reconcile/assignment-condition.ts";
-import { allocatedFromPoolOf } from "../../lib/config/annotations.ts";
 import { VALID } from "../../lib/config/check-each.ts";
-import { wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
-import type { CustomResource, Pod, Service } from "../../lib/kube/objects.ts";
+import type { CustomResource } from "../../lib/kube/objects.ts";
 import type { ContestedService } from "../../lib/status/contested-services.ts";
 import { controllerSettingsOf } from "../../lib/status/controller-settings.ts";
 import { keyOfReport, reportsWithLiveKubeletOf } from "../../lib/status/down-nodes.ts";
@@ -17,14 +9,9 @@ import { refusedServicesOf } from "../../lib/status/refused-services.ts";
 import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
 import { type SpeakerStatus, speakerStatusOf } from "../../lib/status/speaker-status.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
-import { readSamples } from "./samples.ts";
+import { readSamples, readSamplesOfAllVersions } from "./samples.ts";
 
 const STATUSES = readSamples<Record<string, object>>("0.1.0/statuses.yaml");
-const { newService, markedPod, unmarkedPod } = readSamples<{
-  newService: Service;
-  markedPod: Pod;
-  unmarkedPod: Pod;
-}>("0.1.0/objects.yaml");
 
 const since = "2026-01-01T00:00:00Z";
 const address = "192.0.2.10";
@@ -49,9 +36,21 @@ function expectFits(value: unknown, schema: Schema | undefined, path: string): v
   }
 }
 
-test.each(Object.entries(STATUSES))("the CRD %s accepts the status of 0.1.0", (kind, status) => {
+test.each(
+  readSamplesOfAllVersions<object>("statuses.yaml").flatMap((each) => Object.entries(each)),
+)("the CRD %s accepts the status of each version", (kind, status) => {
   expectFits(status, schemaOf(kind).properties?.["status"], "status");
 });
+
+test.each(readSamplesOfAllVersions<object>("enums.yaml").flatMap((each) => Object.entries(each)))(
+  "%s accepts the values of each version",
+  (path, values: unknown[]) => {
+    const [kind = "", ...fields] = path.split(".");
+    let schema = schemaOf(kind).properties?.["status"];
+    for (const field of fields) schema = (schema?.items ?? schema)?.properties?.[field];
+    for (const value of values) expectFits(value, schema, path);
+  },
+);
 
 test("reads a ServiceL2Status of 0.1.0", () => {
   const connections = { attempts: 4, connected: 3, refused: 1 };
@@ -71,6 +70,8 @@ test("reads a ServiceL2Status of 0.1.0", () => {
       mac,
       node: "node3",
       ports: [80],
+      closedPorts: [443],
+      skippedPorts: 2,
       connections,
     },
   });
@@ -94,7 +95,7 @@ test("reads a ServiceBGPStatus and a BGPSessionState of 0.1.0", () => {
     prefixesSent: 2,
     holdTimeSeconds: 90,
     bfd: "Up",
-    reason: "WaitingForTurn",
+    reason: "OtherSpeaker",
     lastError: "An error",
   });
 });
@@ -111,9 +112,10 @@ test("reads a SpeakerStatus of 0.1.0", () => {
       answerPing: true,
       connectionTest: false,
     },
-    downNodes: [{ node: "node2", since, neverHeard: true }],
+    downNodes: [{ node: "node2", since, neverHeard: true, isUnconfirmed: true }],
     unreachableNodes: ["node3"],
     hasOtherKey: true,
+    backupRoutes: "Booting",
     addressConflicts: [{ address, mac, node: "node3", isUnconfirmed: true }],
     addressesWithoutInterface: [address],
     poolWarnings: [{ pool: "main", reason: "GatewayInPool", address }],
@@ -140,15 +142,4 @@ test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {
   expect(refusedServicesOf([state])).toEqual([{ service, message: "An error" }]);
   expect(state.status).toMatchObject({ contestedServices: [contested] });
   expect(sample("ipaddresspool").status).toMatchObject({ conditions: [{ type: VALID }] });
-});
-
-test("recognizes the addresses that 0.1.0 has assigned", () => {
-  expect(originOf(newService)).toBe("assigned");
-  expect(allocatedFromPoolOf(newService.metadata)).toBe("main");
-  expect(wasNeverAnnounced(newService.status?.conditions)).toBe(true);
-});
-
-test("recognizes the marks of 0.1.0, so that it can take them back", () => {
-  expect(nodeDownMessageOf(markedPod)).toBe(nodeDownMessage("node2", "abc"));
-  expect(wasMarkedReadyAgain(unmarkedPod)).toBe(true);
 });

@@ -1,4 +1,5 @@
-# What `Envelopes.pack` of 0.1.0 made of ../messages.ts, in base64. The key is 32 bytes of 1.
+# What 0.1.0 made of ../messages.ts. The datagrams are the results of `Envelopes.pack`, in base64.
+# The key is 32 bytes of 1.
 encrypted:
   directPing:
     - SAEU5Jjw0g6h/bOC8zm60GxyptdJB1uwydUjEEUrP1ktiFhMOprFK5Cb6YwueFlnmVIPn8c4NNydz1La7miKjqVpLI8t
@@ -28,15 +29,17 @@ encrypted:
     - SAGWVllx9Cpg62B0WKaG3EaPzT8wWyQXf9vmE2Gg0iAJgXvNz6q+snNpfJMM/01MC1AmbMhZjgzgQZYE0uv/nX/tq0t+
       Z1OOST+bUOGrdzValj5tSDMqZxJX6yD+xXrhTVn2TkkCPvsPtzdocOBBwKLzJL+swGA//sE1HckcV35L4SsUQw3GokL1
       L78SH5rFOX2FFZx4/4sMcRnGcZCXpInVdZ3hdDqlOq3NDKGGdHfw7+XkHfDBdWTulYjKVnpjVly/OQUcmIFiFbS5Nsas
-      z7c1prDyHMdKlGdzGffYQ6q8pbCEZLQcgIcTaar6Wwz2hdq/j1D1l+jsKzyHJtHBwhXbdpz5BGBEd2knNZVngTkTmaVP
-      d1ESS8mbzl6QNMQ13bpY6JkhWq1nT9wWSo4LXobxn3lj/BUof7mz1VvCvnIEHO5greU6RKnMv+jm3TXEX+JTvC847fed
-      jZqfmm0vqNQlBGDYBcFH/5sw7Cq5GZvSw+C6S591X4u4QUo6DUrp/c1aFa4C3PZDWTyYtCnba2RxwaLOQqsuBZNjS6qW
-      3BUP7lru/LtwFYkb6DxKB0jLc13KPEJ9CXUc/lnEd2pBVjSTuHgNxpaHPKY8PX6QRKQ1LNTDwFyvFotswzbUZtJyRk4z
-      GDLnUAcz8r4CcKtV2i7nGwcsLoKljIBHUCvv0xGQPBQID+lQmvgUtSIFamewFwRE/rO69WBOzqcPSGsAhQx+SJOzqbqZ
-      8mzh5RSxyPKGtKMn4FSbbNCVnfE2t0aCghGQ8Zdrtq40snlTnru5f+d5Kh4kq/P1q1C64GDPn2ostVUEiC9gFFeuq7E3
-      kVknKUwKSXXEOI3FWXjS0qSvAYlhsBn1hdgMltcm0o/Qz431oYohBAYNwbFh7nsXSNPn2FYxksEs730Yml5nBp5/+VRn
-      tvKkkPSQ/rlndxbYn4nMH0SPakDCIVh4JhdJLRExc+QlZBQA9gh4vrQyylPHfnHUT7UJBVQjrAQ+nVUFJoiMykFJRNQ1
-      SpijZoU0G8S1HgW8x63XiVARmbn4U+UF+yt+6deBkRlSufT+ywNFEQ5I0QG9UCiGgw==
+      z7c1prDzE8BjiXJmMefJBMCVseqTJ+MN0MhUIPz7BVq/1dG/jxe8l+KFai7ZfYyU2h/JKdihDnJZdyhkN9M50WxS0PAM
+      b1t5U8iSxkCQIMYqzrlIvd9pCvokDIhfDNZoRo35gmFn8HoqbP7gkjCe6nYWFqsovOIuXPqOw7uxkAaMHPhL7Vwu+q3M
+      0pPBlCpt69AzdT+ZCN0TvMVro3G8Ws2Dlv6iEtwBCsygSw5ySB//75oXS+EGyrALR22KtT6LNExfiPOEGYNFRNxnR6De
+      j1dOpET4t5UPUoIV9RFbAwfLc0/ZJVQ0VmFDzRTZYkhKGHeT4H5Pkd/YDOt9ciXRB7Q1R8bJwlalFoFmwzzeZtlgWlZi
+      TXTISFhi9KFBI5171DbUAVYEOpDhy8lSE32+hwSAe1d1WKQOxL5Z5ShTMWenQFtKrL+n2WZT3cpNBmZHzRUuB8eoveTY
+      jDakoQa7jLCO/aVYrRKSf9aVzOlXt0eJig+Q5ZV1va8mpGsQ0Or8OJg+JFAipvb5tAG0+E/Rz2Zq6xUc1ydgTxH74OZq
+      0lUvJUwDWXfWZcuKHC/SxKSsEIZxvFWohYZLjtc1zMSEmZjvtMx2Q10fy7J9/HVOUJLjz0EshZBl7yUY1ksuCs81rwgz
+      9KOqiKXWr/0zb0iYy9aXShLfZE6TIVx+LhdJPQ9yZqAoaRMGsVcp6OtilkjPZG3YEPpbFUwtvkVwzBFaNIKUiBQfEYV8
+      E8fmOfQ6TdOiHkjwkeXXwH5Qy+W5DrpZ6z9tv9ehwB8Nzpu5hEp55/Cg0e/qF0tLzYJt1Mr/ZTPDCzr4p4U8W/8BlcGO
+      gfRB4SCd68SnElVVLIi63nxzx75A6HOXMDGBsFDD1QuKOcobBiS09VJ+jEXbBZIXGyEbdekRF8m4TIiEnpehnOOAflnp
+      4xM1wfTBDu6gecym7CS1OOnNDiNpOMTEoYT1u6EqShqtUCsrmB/Dfqi2m1DCgf5PC9plCpKgDNT09WMJsPDibeSIwlqs
   longUpdate:
     - SAGdefAGzGRrokO2LbFLKaCnn9+mgXnJPjgv4lu+m3FsoyX/dRPdFoadu6Y8e4KnHuQmAgEmEoJdErexMRhvFvdu2ctq
       VUcuhsoOj+hYDVUB6Amk5YUQl3DoSJ8U2RHXiD16n8xf0P7ydlvghutd/Tqgv18qc5IwrQyn2aMe2BsCjvwIkaPv8/Is
@@ -73,37 +76,48 @@ encrypted:
       NbI6QwNG7ebQRQBmFWpf4jQ3SVfwdt1DLPYREfYeAAj4VOT7CbIy8L3xyZAXMo9XNa+jN39mGtW4
 plain:
   directPing:
-    - SABHz27cAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicGluZyIs
+    - SABeLRdyAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicGluZyIs
       InNlcXVlbmNlIjoxfX0=
   ping:
-    - SAAsGi2oAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicGluZyIs
+    - SAAU5JjwAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicGluZyIs
       InNlcXVlbmNlIjoxLCJvcmlnaW4iOiJjIn19
   pingReq:
-    - SAD4hDjPAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicGluZ1Jl
+    - SADSDqH9AAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicGluZ1Jl
       cSIsInNlcXVlbmNlIjoyLCJ0YXJnZXQiOiJiIn19
   ack:
-    - SAAXN4wnAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoiYWNrIiwi
+    - SACzgvM5AAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoiYWNrIiwi
       c2VxdWVuY2UiOjMsInRhcmdldCI6ImIiLCJvcmlnaW4iOiJjIiwiZGlnZXN0Ijo0MDAwMDAwMDAwfX0=
   gossip:
-    - SAD9Yp2UAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbeyJub2RlIjoiYSIsImluY2FybmF0aW9u
+    - SAAmYLhgAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbeyJub2RlIjoiYSIsImluY2FybmF0aW9u
       IjoxNzY3MjI1NjAwMDAwLCJzdGF0ZSI6ImFsaXZlIiwiaXNEb3duIjpmYWxzZSwidmVyc2lvbiI6NX0seyJub2RlIjoi
       YiIsImluY2FybmF0aW9uIjoyLCJzdGF0ZSI6InN1c3BlY3QiLCJpc0Rvd24iOmZhbHNlLCJ2ZXJzaW9uIjo2fSx7Im5v
       ZGUiOiJjIiwiaW5jYXJuYXRpb24iOjMsInN0YXRlIjoiZGVhZCIsImlzRG93biI6dHJ1ZSwidmVyc2lvbiI6N30seyJu
       b2RlIjoiZCIsImluY2FybmF0aW9uIjo0LCJzdGF0ZSI6ImxlZnQiLCJpc0Rvd24iOmZhbHNlLCJ2ZXJzaW9uIjowfV0s
       ImJvZHkiOnsia2luZCI6Imdvc3NpcCIsIndhbnRzUmVwbHkiOnRydWV9fQ==
   pull:
-    - SABDKn1cAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicHVsbCIs
+    - SACIEt1wAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoicHVsbCIs
       InB1Ymxpc2hlcnMiOlsiYiIsImMiXX19
   update:
-    - SACW3QKzAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoidXBkYXRl
+    - SACJHGiwAAAAAXsicmVhZHMiOjEsInNlbmRlciI6ImEiLCJyZWNvcmRzIjpbXSwiYm9keSI6eyJraW5kIjoidXBkYXRl
       IiwidXBkYXRlIjp7InB1Ymxpc2hlciI6ImEiLCJiYXNlIjo0LCJ2ZXJzaW9uIjo1LCJpbmZvIjp7ImlzU3luY2VkIjp0
-      cnVlLCJoYXNRdW9ydW0iOnRydWUsImlzU3RvcHBpbmciOmZhbHNlLCJpZ25vcmVzQ29yZG9uIjp0cnVlLCJpbnRlcmZh
-      Y2VzIjpbeyJuYW1lIjoiZXRoMCIsIm1hYyI6IjAyOjAwOjAwOjAwOjAwOjAxIiwiYWRkcmVzc2VzIjpbIjE5Mi4wLjIu
-      MS8yNCIsIjIwMDE6ZGI4OjoxLzY0Il0sImhhc0lwdjYiOnRydWUsImlzU2Vjb25kYXJ5IjpmYWxzZX0seyJuYW1lIjoi
-      YnIwIiwibWFjIjoiMDI6MDA6MDA6MDA6MDA6MDEiLCJhZGRyZXNzZXMiOltdLCJoYXNJcHY2IjpmYWxzZSwiaXNTZWNv
-      bmRhcnkiOnRydWUsImlzSG9zdE9ubHkiOnRydWV9XSwibWFjcyI6WyIwMjowMDowMDowMDowMDowMSJdfSwiY2xhaW1z
-      IjpbeyJhZGRyZXNzIjoiMTkyLjAuMi4xMCIsInN0YXRlIjoicGVuZGluZyIsInRlcm0iOjE3NjcyMjU2MDAwMDB9LHsi
-      YWRkcmVzcyI6IjE5Mi4wLjIuMTEiLCJzdGF0ZSI6ImxlYWRlciIsInRlcm0iOjJ9LHsiYWRkcmVzcyI6IjE5Mi4wLjIu
-      MTIiLCJzdGF0ZSI6InJlbGVhc2luZyIsInRlcm0iOjMsInN1Y2Nlc3NvciI6ImIifSx7ImFkZHJlc3MiOiIyMDAxOmRi
-      ODo6MTMiLCJzdGF0ZSI6ImNvbmZsaWN0IiwidGVybSI6NCwibWFjIjoiMDI6MDA6MDA6MDA6MDA6MDEifV0sInJlbW92
-      ZWQiOlsiMTkyLjAuMi4xNCJdfX19
+      cnVlLCJoYXNRdW9ydW0iOnRydWUsImlzU3RvcHBpbmciOmZhbHNlLCJpZ25vcmVzQ29yZG9uIjp0cnVlLCJoYXNMb3N0
+      S3ViZVByb3h5Ijp0cnVlLCJpbnRlcmZhY2VzIjpbeyJuYW1lIjoiZXRoMCIsIm1hYyI6IjAyOjAwOjAwOjAwOjAwOjAx
+      IiwiYWRkcmVzc2VzIjpbIjE5Mi4wLjIuMS8yNCIsIjIwMDE6ZGI4OjoxLzY0Il0sImhhc0lwdjYiOnRydWUsImlzU2Vj
+      b25kYXJ5IjpmYWxzZSwiaXNOZXciOnRydWUsImZvcm1lciI6eyJhZGRyZXNzZXMiOlsiMTkyLjAuMi4yLzI0Il0sImhh
+      c0lwdjYiOmZhbHNlfX0seyJuYW1lIjoiYnIwIiwibWFjIjoiMDI6MDA6MDA6MDA6MDA6MDEiLCJhZGRyZXNzZXMiOltd
+      LCJoYXNJcHY2IjpmYWxzZSwiaXNTZWNvbmRhcnkiOnRydWUsImlzSG9zdE9ubHkiOnRydWUsImlzTG9zdCI6dHJ1ZX1d
+      LCJtYWNzIjpbIjAyOjAwOjAwOjAwOjAwOjAxIl19LCJjbGFpbXMiOlt7ImFkZHJlc3MiOiIxOTIuMC4yLjEwIiwic3Rh
+      dGUiOiJwZW5kaW5nIiwidGVybSI6MTc2NzIyNTYwMDAwMH0seyJhZGRyZXNzIjoiMTkyLjAuMi4xMSIsInN0YXRlIjoi
+      bGVhZGVyIiwidGVybSI6Mn0seyJhZGRyZXNzIjoiMTkyLjAuMi4xMiIsInN0YXRlIjoicmVsZWFzaW5nIiwidGVybSI6
+      Mywic3VjY2Vzc29yIjoiYiJ9LHsiYWRkcmVzcyI6IjIwMDE6ZGI4OjoxMyIsInN0YXRlIjoiY29uZmxpY3QiLCJ0ZXJt
+      Ijo0LCJtYWMiOiIwMjowMDowMDowMDowMDowMSJ9LHsiYWRkcmVzcyI6IjE5Mi4wLjIuMTUiLCJzdGF0ZSI6ImZvcm1l
+      ciIsInRlcm0iOjV9XSwicmVtb3ZlZCI6WyIxOTIuMC4yLjE0Il19fX0=
+# `digestOf` the records of the gossip.
+digest: 354212840
+# The token of a probe whose random numbers are 0.5, and the replies of `LEADERS`, in hex.
+tokens:
+  probe: "4865808080808000000000000000"
+  replies:
+    - "48657f7f7f7f7f01020000000001"
+    - "48657f7f7f7f7f02020000000001"
+    - "48657f7f7f7f7f04020000000001"

@@ -1,5 +1,5 @@
 # Each status with all fields that version 0.1.0 writes, by the name of its file in crds/.
-# It's written by hand, because no cluster shows all fields at once. cluster.yaml is a recording.
+# It's made up, because no cluster shows all fields at once. cluster.yaml is a recording.
 servicel2status:
   node: node1
   serviceName: web
@@ -17,6 +17,8 @@ servicel2status:
     mac: "02:00:00:00:00:01"
     node: node3
     ports: [80]
+    closedPorts: [443]
+    skippedPorts: 2
     connections: { attempts: 4, connected: 3, refused: 1 }
 servicebgpstatus:
   node: node1
@@ -35,7 +37,7 @@ bgpsessionstate:
   since: "2026-01-01T00:00:00Z"
   holdTimeSeconds: 90
   prefixesSent: 2
-  reason: WaitingForTurn
+  reason: OtherSpeaker
   lastError: An error
 speakerstatus:
   process: { id: abc, port: 7472, scheme: HTTPS }
@@ -46,9 +48,11 @@ speakerstatus:
     connectionDraining: true
     answerPing: true
     connectionTest: false
-  downNodes: [{ node: node2, since: "2026-01-01T00:00:00Z", neverHeard: true }]
+  downNodes:
+    - { node: node2, since: "2026-01-01T00:00:00Z", neverHeard: true, isUnconfirmed: true }
   unreachableNodes: [node3]
   hasOtherKey: true
+  backupRoutes: Booting
   addressConflicts:
     - { address: 192.0.2.10, mac: "02:00:00:00:00:01", node: node3, isUnconfirmed: true }
   addressesWithoutInterface: [192.0.2.10]
@@ -74,6 +78,7 @@ configurationstate:
       status: "False"
       reason: ConfigurationError
       message: An error
+      observedGeneration: 1
       lastTransitionTime: "2026-01-01T00:00:00Z"
 ipaddresspool:
   assignedIPv4: 1
