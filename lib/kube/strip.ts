@@ -59,6 +59,8 @@ export interface CachedEndpointSlice extends Pick<EndpointSlice, "addressType"> 
   /** The endpoints, each with an empty list of `addresses` to save memory. */
   endpoints?: Pick<Endpoint, "addresses" | "nodeName" | "conditions" | "targetRef">[] | null;
   ports?: { name?: string }[] | null;
+  /** Whether an endpoint is a physical or virtual machine, and not an ordinary pod. */
+  hasMachines?: boolean;
 }
 
 type AnyObject = KubeObject & Record<string, unknown>;
@@ -183,6 +185,7 @@ const NO_ADDRESSES = { addresses: [] };
  */
 function stripEndpointSlice(object: KubeObject): object {
   const { metadata, addressType, endpoints, ports } = object as EndpointSlice;
+  const { hasMachines = endpoints?.some(isMachine) } = object as CachedEndpointSlice;
   const isRolling = endpoints?.some(({ conditions }) => conditions?.terminating === true);
   return {
     metadata: {
@@ -195,7 +198,13 @@ function stripEndpointSlice(object: KubeObject): object {
       return Object.assign(defined(endpoint, ["nodeName", "conditions"]), NO_ADDRESSES, pod);
     }),
     ports: (ports ?? []).map((port) => defined(port, ["name"])),
+    hasMachines: hasMachines === true,
   };
+}
+
+/** Whether the endpoint isn't a pod, or is the pod in which KubeVirt runs a virtual machine. */
+function isMachine({ targetRef }: Endpoint): boolean {
+  return targetRef?.kind !== "Pod" || targetRef.name?.startsWith("virt-launcher-") === true;
 }
 
 /** Whether this is the Service through which pods reach the API server. */

@@ -34,7 +34,8 @@ class TestedCluster extends Cluster {
   setPods(length: number, ready: boolean): void {
     const slice = this.api.peekAll(endpointSlices)[0] ?? expect.unreachable();
     const conditions = { ready, serving: ready };
-    const endpoints = Array.from({ length }, () => ({ addresses: [], conditions }));
+    const targetRef = { kind: "Pod" };
+    const endpoints = Array.from({ length }, () => ({ addresses: [], conditions, targetRef }));
     this.api.put(endpointSlices, { ...slice, endpoints });
   }
 }

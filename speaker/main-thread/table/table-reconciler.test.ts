@@ -1,7 +1,8 @@
 /** Tests which changes make the reconciler run. `speaker.test.ts` tests what it then does. */
 import { expect, test } from "vitest";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
-import type { EndpointSlice, Service } from "../../../lib/kube/objects.ts";
+import { type EndpointSlice, endpointSlices, type Service } from "../../../lib/kube/objects.ts";
+import { stripFor } from "../../../lib/kube/strip.ts";
 import { AddressTable } from "../../../lib/placement/address-table.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
@@ -117,4 +118,29 @@ test("a dual-stack pod counts once", async () => {
     counts.push(reconciler.endpointCountOf(KEY));
   });
   expect(counts).toEqual([1]);
+});
+
+const POD = { kind: "Pod", name: "web-x7k2p" };
+const VIRTUAL_MACHINE = { kind: "Pod", name: "virt-launcher-git-4fj2k" };
+
+test.each([
+  ["pods", [POD, POD, POD], 3],
+  ["virtual machines", [VIRTUAL_MACHINE, VIRTUAL_MACHINE], 1],
+  ["pods and a virtual machine", [POD, POD, VIRTUAL_MACHINE], 1],
+  ["hosts outside the cluster", [undefined, undefined], 1],
+  ["nodes", [{ kind: "Node" }, { kind: "Node" }], 1],
+])("the connection test's budget for %s", async (_, targets, expected) => {
+  const strip = stripFor(endpointSlices);
+  const endpoints = targets.map((targetRef) => ({
+    addresses: [],
+    ...(targetRef && { targetRef }),
+  }));
+  const counts: number[] = [];
+  await reconciledAfter(serviceWith(), 1, (reconciler) => {
+    const previous = sliceWith(1);
+    const object = strip(strip({ ...previous, endpoints }));
+    reconciler.endpointsChanged({ kind: "updated", previous, object });
+    counts.push(reconciler.endpointCountOf(KEY));
+  });
+  expect(counts).toEqual([expected]);
 });
