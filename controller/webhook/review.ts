@@ -89,8 +89,10 @@ export function encodeAdmissionReview(
   request: { readonly uid: string },
   { refusal, warnings = [] }: AdmissionResponse,
 ): object {
+  // Flux with `force` and `kubectl apply --force` take 422 for an immutable field, and delete the
+  // stored object.
   const status =
-    refusal === undefined ? {} : { status: { code: 422, reason: "Invalid", message: refusal } };
+    refusal === undefined ? {} : { status: { code: 403, reason: "Forbidden", message: refusal } };
   const shown =
     warnings.length === 0
       ? {}

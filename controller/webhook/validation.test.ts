@@ -102,7 +102,7 @@ describe("each refusal names object and field", () => {
     const answer = await new Cluster().create(kind, "new", spec);
     expect(answer).toMatchObject({
       allowed: false,
-      status: { code: 422, message: expect.stringContaining(message) },
+      status: { code: 403, reason: "Forbidden", message: expect.stringContaining(message) },
     });
   });
 

@@ -162,9 +162,13 @@ describe.skipIf(found.kind === "missing")(
       kind: string,
       name: string,
       spec: unknown,
-      { version = kind === "BGPPeer" ? "v1beta2" : "v1beta1", into = namespace } = {},
+      {
+        version = kind === "BGPPeer" ? "v1beta2" : "v1beta1",
+        into = namespace,
+        flags = [] as string[],
+      } = {},
     ): Promise<KubectlResult> {
-      return server.kubectl(["apply", "-f", "-"], {
+      return server.kubectl(["apply", ...flags, "-f", "-"], {
         input: JSON.stringify({
           apiVersion: `metallb.io/${version}`,
           kind,
@@ -239,6 +243,17 @@ describe.skipIf(found.kind === "missing")(
       expect(
         await apply("Community", "b", { communities: [{ name: "x", value: "1:1" }] }),
       ).toMatchObject(warned('duplicate definition of community "x"'));
+    });
+
+    test("refuse so that kubectl apply --force doesn't delete the stored object", async () => {
+      const read = ["get", "ipaddresspool", "a", "-n", namespace, "-o", "json"];
+      await apply("IPAddressPool", "a", { addresses: ["10.0.0.0/24"] });
+      const before = await server.kubectl(read);
+      const typo = { addresses: ["10.0.0.300/24"] };
+      expect(await apply("IPAddressPool", "a", typo, { flags: ["--force"] })).toMatchObject(
+        refused("(Forbidden)"),
+      );
+      expect(await server.kubectl(read)).toEqual(before);
     });
 
     test("check peers against the existing nodes, in both versions", async () => {

@@ -5,12 +5,25 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver/api-server.ts";
 import { findApiServerBinaries } from "../apiserver/binaries.ts";
-import { accepted, manifest, refused, type Manifest } from "./objects.ts";
+import { PATIENCE_MS } from "../patience.ts";
+import { accepted, forbidden, manifest, refused, valid, type Manifest } from "./objects.ts";
 
 const CRDS = join(import.meta.dirname, "../../charts/herald/definitions/");
+/** The chart's policy for these resources and its binding, from a snapshot that a test updates. */
+const POLICY = readFileSync(join(import.meta.dirname, "../chart/snapshots/defaults.yaml"), "utf8")
+  .split(/^---\n/m)
+  .filter((document) => document.startsWith("# Source: herald/templates/resource-policy.yaml"))
+  .join("---\n");
+/** Objects with mistakes that are stored before the policy exists, in a namespace of their own. */
+const STORED_BEFORE = [
+  manifest("IPAddressPool", { addresses: [] }),
+  manifest("BGPAdvertisement", { aggregationLength: 33, localPref: -1 }),
+  manifest("BGPPeer", { myASN: 0, holdTime: "2s", password: "p", passwordSecret: { name: "s" } }),
+];
+const BEFORE = "--namespace=before";
 const PLURALS = [
   "bfdprofiles",
   "bgpadvertisements",
@@ -40,6 +53,16 @@ describe.skipIf(found.kind === "missing")(
         "--timeout=4m",
         ...PLURALS.map((plural) => `crd/${plural}.metallb.io`),
       );
+      await run("create", "namespace", "before");
+      for (const object of STORED_BEFORE) await mustApply(object, BEFORE);
+      expect(await server.kubectl(["apply", "-f", "-"], { input: POLICY })).toMatchObject({
+        code: 0,
+      });
+      const empty = manifest("IPAddressPool", { addresses: [] });
+      await vi.waitFor(
+        async () => expect(await apply(empty, "--dry-run=server")).toMatchObject({ code: 1 }),
+        { timeout: PATIENCE_MS, interval: 200 },
+      );
     });
     afterAll(() => server?.stop());
 
@@ -54,8 +77,8 @@ describe.skipIf(found.kind === "missing")(
       return server.kubectl(["apply", ...flags, "-f", "-"], { input: JSON.stringify(object) });
     }
 
-    async function mustApply(object: Manifest): Promise<void> {
-      expect(await apply(object)).toMatchObject({ code: 0 });
+    async function mustApply(object: Manifest, ...flags: string[]): Promise<void> {
+      expect(await apply(object, ...flags)).toMatchObject({ code: 0 });
     }
 
     async function get(
@@ -136,9 +159,40 @@ describe.skipIf(found.kind === "missing")(
       expect(result.stderr).toContain(message);
     });
 
+    test.each(forbidden)("forbids %j: %s", async (object, message) => {
+      const { stderr } = await apply(object, "--dry-run=server");
+      expect(stderr).toContain("Error from server (Forbidden)");
+      expect(stderr).toContain(message);
+    });
+
+    test.each(STORED_BEFORE)(
+      "can label and delete a $kind with an older mistake",
+      async ({ kind }) => {
+        const patch = (body: object, resource = kind): Promise<KubectlResult> =>
+          run("patch", resource, "x", BEFORE, "--type=merge", "-p", JSON.stringify(body));
+        await patch({ metadata: { labels: { a: "b" }, finalizers: ["example.org/wait"] } });
+        await patch({ metadata: { labels: { a: "c" } } }, `${kind}.v1beta1.metallb.io`);
+        await run("delete", kind, "x", BEFORE, "--wait=false");
+        await patch({ metadata: { finalizers: null } });
+        expect((await run("get", kind, BEFORE, "-o", "name")).stdout).toBe("");
+      },
+    );
+
     describe("once stored", () => {
       afterEach(async () => {
         await run("delete", PLURALS.join(","), "--all", "--wait=true");
+      });
+
+      test("survive a forbidden change with kubectl apply --force", async () => {
+        const stored = async (): Promise<string> =>
+          (await run("get", valid.map(({ kind }) => kind).join(), "-o", "json")).stdout;
+        for (const object of valid) await mustApply(object);
+        const before = await stored();
+        const items = forbidden.map(([object]) => object);
+        const input = JSON.stringify({ apiVersion: "v1", kind: "List", items });
+        const { stderr } = await server.kubectl(["apply", "--force", "-f", "-"], { input });
+        expect(stderr.match(/denied request/g)).toHaveLength(items.length);
+        expect(await stored()).toBe(before);
       });
 
       test("fill in defaults", async () => {

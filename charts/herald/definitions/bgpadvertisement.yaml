@@ -1,4 +1,5 @@
 # localPref accepts the whole range of the attribute (RFC 4271, section 5.1.5: four octets).
+# Checks that MetalLB's CRD lacks belong in templates/resource-policy.yaml.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -59,29 +60,25 @@ spec:
               properties:
                 aggregationLength:
                   description: >-
-                    Prefix length for aggregating IPv4 routes. VIPs in the same prefix share one
-                    route.
+                    Prefix length for aggregating IPv4 routes, from 1 to 32. VIPs in the same
+                    prefix share one route.
                   type: integer
                   format: int32
                   minimum: 1
-                  maximum: 32
                   default: 32
                 aggregationLengthV6:
                   description: >-
-                    Prefix length for aggregating IPv6 routes. VIPs in the same prefix share one
-                    route.
+                    Prefix length for aggregating IPv6 routes, from 0 to 128. VIPs in the same
+                    prefix share one route.
                   type: integer
                   format: int32
-                  maximum: 128
                   default: 128
                 localPref:
                   description: >-
-                    LOCAL_PREF attribute of the routes, for iBGP peers. Routes with a higher value
-                    are preferred.
+                    LOCAL_PREF attribute of the routes, for iBGP peers, from 0 to 4294967295. Routes
+                    with a higher value are preferred.
                   type: integer
                   format: int64
-                  minimum: 0
-                  maximum: 4294967295
                 asPathPrepend:
                   description: >-
                     Number of extra times to prepend the local ASN to the AS_PATH, which makes the

@@ -5,6 +5,8 @@
 # A peerPort of 0, which only v1beta1 accepts, means 179 in both versions.
 #
 # MetalLB's CRD uses a conversion webhook instead, which the chart keeps in a release that can have been MetalLB's.
+#
+# Checks that MetalLB's CRD lacks belong in templates/resource-policy.yaml.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -50,8 +52,6 @@ spec:
             A BGPPeer is a router that the speakers establish BGP sessions with. This version is
             deprecated.
           type: object
-          required:
-            - spec
           properties:
             apiVersion:
               description: API version of this object.
@@ -66,21 +66,9 @@ spec:
               type: object
               required:
                 - myASN
-              x-kubernetes-validations:
-                - rule: self.myASN != 0
-                  message: myASN must not be 0
-                - rule: (has(self.peerASN) && self.peerASN != 0) != has(self.dynamicASN)
-                  message: exactly one of peerASN and dynamicASN must be set
-                - rule: (has(self.peerAddress) && size(self.peerAddress) > 0) != (has(self.interface) && size(self.interface) > 0)
-                  message: exactly one of peerAddress and interface must be set
-                - rule: "!(has(self.ebgpMultiHop) && self.ebgpMultiHop && has(self.peerASN) && self.peerASN == self.myASN)"
-                  message: "ebgpMultiHop is for external peers: peerASN equals myASN"
-                - rule: "!(has(self.password) && size(self.password) > 0 && has(self.passwordSecret) && has(self.passwordSecret.name) &&
-                    size(self.passwordSecret.name) > 0)"
-                  message: password and passwordSecret exclude each other
               properties:
                 myASN:
-                  description: Local ASN, which the speakers use.
+                  description: Local ASN, which the speakers use. Must not be 0.
                   type: integer
                   format: int64
                   minimum: 0
@@ -108,9 +96,6 @@ spec:
                     times keepaliveTime, and at least 3s. If the peer proposes less, that applies
                     (RFC 4271, section 4.2). The session resets if the negotiated hold time changes.
                   type: string
-                  x-kubernetes-validations:
-                    - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
-                      message: holdTime must be 0s or at least 3s
                 keepaliveTime:
                   description: >-
                     Interval between KEEPALIVE messages. If unset or less than 1s, it's a third of
@@ -167,7 +152,8 @@ spec:
                   type: string
                 ebgpMultiHop:
                   description: >-
-                    Enables eBGP multihop, for an external peer that isn't directly connected.
+                    Enables eBGP multihop, for an external peer that isn't directly connected. peerASN
+                    must differ from myASN.
                   type: boolean
                 localASN:
                   description: ASN to use with this peer instead of myASN.
@@ -260,8 +246,6 @@ spec:
         openAPIV3Schema:
           description: A BGPPeer is a router that the speakers establish BGP sessions with.
           type: object
-          required:
-            - spec
           properties:
             apiVersion:
               description: API version of this object.
@@ -276,21 +260,9 @@ spec:
               type: object
               required:
                 - myASN
-              x-kubernetes-validations:
-                - rule: self.myASN != 0
-                  message: myASN must not be 0
-                - rule: (has(self.peerASN) && self.peerASN != 0) != has(self.dynamicASN)
-                  message: exactly one of peerASN and dynamicASN must be set
-                - rule: (has(self.peerAddress) && size(self.peerAddress) > 0) != (has(self.interface) && size(self.interface) > 0)
-                  message: exactly one of peerAddress and interface must be set
-                - rule: "!(has(self.ebgpMultiHop) && self.ebgpMultiHop && has(self.peerASN) && self.peerASN == self.myASN)"
-                  message: "ebgpMultiHop is for external peers: peerASN equals myASN"
-                - rule: "!(has(self.password) && size(self.password) > 0 && has(self.passwordSecret) && has(self.passwordSecret.name) &&
-                    size(self.passwordSecret.name) > 0)"
-                  message: password and passwordSecret exclude each other
               properties:
                 myASN:
-                  description: Local ASN, which the speakers use.
+                  description: Local ASN, which the speakers use. Must not be 0.
                   type: integer
                   format: int64
                   minimum: 0
@@ -338,9 +310,6 @@ spec:
                     times keepaliveTime, and at least 3s. If the peer proposes less, that applies
                     (RFC 4271, section 4.2). The session resets if the negotiated hold time changes.
                   type: string
-                  x-kubernetes-validations:
-                    - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
-                      message: holdTime must be 0s or at least 3s
                 keepaliveTime:
                   description: >-
                     Interval between KEEPALIVE messages. If unset or less than 1s, it's a third of
@@ -435,7 +404,8 @@ spec:
                       message: "enableGracefulRestart cannot be changed: delete the object and create another"
                 ebgpMultiHop:
                   description: >-
-                    Enables eBGP multihop, for an external peer that isn't directly connected.
+                    Enables eBGP multihop, for an external peer that isn't directly connected. peerASN
+                    must differ from myASN.
                   type: boolean
                 vrf:
                   description: VRF on the node through which the peer is reached.

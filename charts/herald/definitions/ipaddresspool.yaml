@@ -1,5 +1,6 @@
 # spec.addresses has no pattern on purpose. lib/config/ checks the addresses and reports errors in a condition of the pool.
 # A pattern here could only reject pools that a running cluster already uses.
+# Checks that MetalLB's CRD lacks belong in templates/resource-policy.yaml.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -77,12 +78,11 @@ spec:
                 addresses:
                   description: >-
                     IPv4 or IPv6 addresses, as CIDRs (192.168.10.0/24) or ranges
-                    (192.168.9.1-192.168.9.5). Write a single address with /32 or /128. Entries must
-                    not overlap each other or other pools.
+                    (192.168.9.1-192.168.9.5). Write a single address with /32 or /128. A pool needs
+                    at least one entry. Entries must not overlap each other or other pools.
                   type: array
                   items:
                     type: string
-                  minItems: 1
                 autoAssign:
                   description: >-
                     Whether Herald assigns IPs from this pool automatically. If false, a Service
