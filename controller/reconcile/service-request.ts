@@ -145,7 +145,11 @@ function readAddresses(specIp: string | undefined, annotation: string | undefine
     );
   }
   // Three addresses are too many already, and the annotation may have thousands.
-  const addresses = annotation.split(",", 3).map((text) => parseIpAddress(text.trim()));
+  const entries = annotation.split(",", 3).map((text) => text.trim());
+  if (entries.includes("")) {
+    throw new Error(`${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS} ${whyEmptyEntry(annotation.trim())}`);
+  }
+  const addresses = entries.map(parseIpAddress);
   if (new Set(addresses.map(({ family }) => family)).size !== addresses.length) {
     throw new Error(
       `${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS} takes one address, ` +
@@ -153,4 +157,11 @@ function readAddresses(specIp: string | undefined, annotation: string | undefine
     );
   }
   return addresses;
+}
+
+/** Why a list has an empty entry, as a predicate. Spaces around its entries are no mistake. */
+function whyEmptyEntry(list: string): string {
+  if (list === "") return "has only spaces or line breaks";
+  if (list.endsWith(",")) return "ends with a comma";
+  return list.startsWith(",") ? "starts with a comma" : "has two commas in a row";
 }

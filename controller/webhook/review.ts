@@ -13,6 +13,7 @@ export interface AdmissionRequest {
   readonly operation: "CREATE" | "UPDATE" | "DELETE";
   readonly namespace: string;
   readonly name: string;
+  readonly isDryRun: boolean;
   readonly object: CustomResource | undefined;
   readonly oldObject: CustomResource | undefined;
 }
@@ -54,6 +55,7 @@ const review = v.object({
     operation: v.picklist(["CREATE", "UPDATE", "DELETE"]),
     namespace: text,
     name: text,
+    dryRun: v.nullish(v.boolean()),
     object: v.nullish(resource),
     oldObject: v.nullish(resource),
   }),
@@ -70,7 +72,7 @@ export function decodeAdmissionReview(body: unknown): AdmissionRequest {
     const [issue] = result.issues;
     throw new ReviewError(`${v.getDotPath(issue) ?? "the body"}: ${issue.message}`);
   }
-  const { uid, operation, namespace, name, object, oldObject } = result.output.request;
+  const { uid, operation, namespace, name, dryRun, object, oldObject } = result.output.request;
   if (operation !== "DELETE" && !object) throw new ReviewError("request.object: is missing");
   const metadata = (object ?? oldObject)?.metadata;
   return {
@@ -78,6 +80,7 @@ export function decodeAdmissionReview(body: unknown): AdmissionRequest {
     operation,
     namespace: namespace || (metadata?.namespace ?? ""),
     name: name || metadata?.name || (metadata?.generateName ?? ""),
+    isDryRun: dryRun === true,
     // The schema has checked the fields of a CustomResource that Herald reads.
     object: (object ?? undefined) as CustomResource | undefined,
     oldObject: (oldObject ?? undefined) as CustomResource | undefined,

@@ -24,6 +24,17 @@ describe("each refusal names object and field", () => {
       pool("10.0.0.300/24"),
       'IPAddressPool "new": spec.addresses[0]: invalid CIDR "10.0.0.300/24"',
     ],
+    [
+      "ipaddresspool",
+      pool("10.0.0.1\u201310.0.0.9"),
+      'invalid IP range "10.0.0.1\\u201310.0.0.9" (it contains U+2013, an en dash instead of "-")',
+    ],
+    ["ipaddresspool", pool("10.0.0.1 - 10.0.0.9,"), '"10.0.0.9," (it ends with a comma)'],
+    ["ipaddresspool", pool("10.0.0.0/24\u200b"), "U+200B, an invisible character"],
+    ["bgppeer", peer({ peerAddress: "10.0.0.1 " }), "it ends with a space"],
+    ["bgppeer", peer({ keepaliveTime: "3\u00a0s" }), "U+00A0, a no-break space"],
+    ["bgpadvertisement", { communities: ["1:2,"] }, "it ends with a comma"],
+    ["l2advertisement", { nodeSelectors: [{ matchLabels: { a: "b\u2011c" } }] }, "another dash"],
     ["ipaddresspool", pool("10.0.0.9-10.0.0.1"), "spec.addresses[0]: invalid IP range"],
     [
       "ipaddresspool",
@@ -142,7 +153,7 @@ describe("each refusal names object and field", () => {
     ],
     [
       "bgpadvertisement",
-      { ipAddressPools: ["none"], communities: ["of-later"] },
+      { communities: ["of-later"] },
       'spec.communities[0]: unknown community "of-later"',
     ],
   ])(

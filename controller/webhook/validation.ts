@@ -19,32 +19,24 @@ import {
   type CustomResource,
   ipAddressPools,
   l2Advertisements,
-  type Node,
   type ResourceType,
 } from "../../lib/kube/objects.ts";
-import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
-import { sleep, systemClock } from "../../lib/runtime/clock.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
+import type { ExistingObjects } from "./existing-objects.ts";
 import type { AdmissionRequest, AdmissionResponse } from "./review.ts";
-
-/**
- * Lists the stored objects that a change is validated against. If a list fails, so does the
- * webhook's request, and the failurePolicy applies.
- */
-export interface ExistingObjects {
-  /** All objects of the kind in Herald's namespace. */
-  list(type: ResourceType<CustomResource>): Promise<readonly CustomResource[]>;
-  /** All Nodes, reduced to their labels and their pod CIDRs. */
-  nodes(): Promise<readonly Node[]>;
-  /** All ServiceCIDRs. The list is empty if the cluster doesn't have that kind. */
-  serviceCidrs(): Promise<readonly CustomResource[]>;
-}
+import {
+  bgpAdvertisementWarnings,
+  l2AdvertisementWarnings,
+  peerWarnings,
+  poolWarnings,
+  type WarningContext,
+} from "./warnings.ts";
 
 interface Validation {
   readonly type: ResourceType<CustomResource>;
   readonly warnings?: (
     object: CustomResource,
-    existing: ExistingObjects,
+    context: WarningContext,
   ) => Promise<readonly string[]>;
   readonly onDelete?: (
     request: AdmissionRequest,
@@ -55,8 +47,14 @@ interface Validation {
 /** How each kind is validated, by the path of its webhook. */
 export const validations: ReadonlyMap<string, Validation> = new Map<string, Validation>([
   ["/validate-metallb-io-v1beta1-ipaddresspool", { type: ipAddressPools, warnings: poolWarnings }],
-  ["/validate-metallb-io-v1beta1-l2advertisement", { type: l2Advertisements }],
-  ["/validate-metallb-io-v1beta1-bgpadvertisement", { type: bgpAdvertisements }],
+  [
+    "/validate-metallb-io-v1beta1-l2advertisement",
+    { type: l2Advertisements, warnings: l2AdvertisementWarnings },
+  ],
+  [
+    "/validate-metallb-io-v1beta1-bgpadvertisement",
+    { type: bgpAdvertisements, warnings: bgpAdvertisementWarnings },
+  ],
   ["/validate-metallb-io-v1beta1-community", { type: communities }],
   ["/validate-metallb-io-v1beta1-bfdprofile", { type: bfdProfiles, onDelete: refuseWhileUsed }],
   ["/validate-metallb-io-v1beta2-bgppeer", { type: bgpPeers, warnings: peerWarnings }],
@@ -73,14 +71,8 @@ const KINDS: Readonly<Record<keyof Resources, ResourceType<CustomResource>>> = {
   bfdProfiles,
 };
 
-/** Maximum number of errors that one refusal lists. */
+/** Maximum number of errors, of conflicts, and of other warnings in one response. */
 const MAX_ERRORS_SHOWN = 10;
-/**
- * Timeout of the lists that only a warning needs (milliseconds). Node lists are large, so with less
- * time, large clusters get no warning. It must stay well below the 10 seconds after which the API
- * server gives up on the webhook.
- */
-const WARNING_WITHIN_MS = 2_000;
 
 /**
  * Decides whether the API server may create, update, or delete an object. The promise rejects if
@@ -92,7 +84,7 @@ export async function validate(
   context: { readonly namespace: string; readonly existing: ExistingObjects },
 ): Promise<AdmissionResponse> {
   const { namespace, existing } = context;
-  const { object, oldObject, name } = request;
+  const { object, oldObject, name, isDryRun } = request;
   const { type } = validation;
   if (request.operation === "DELETE") {
     return request.namespace === namespace && validation.onDelete !== undefined
@@ -110,8 +102,10 @@ export async function validate(
     };
   }
   if (oldObject !== undefined && changesNothing(oldObject, object)) return {};
-  const warnings = (await validation.warnings?.(object, existing)) ?? [];
-  const stored = await listRelated(type, existing);
+  const [warnings = [], stored] = await Promise.all([
+    validation.warnings?.(object, { existing, isDryRun }),
+    listRelated(type, existing),
+  ]);
   const change: ProposedChange = {
     kind: type.kind,
     name,
@@ -133,7 +127,7 @@ export async function validate(
     .slice(0, MAX_ERRORS_SHOWN)
     .map(describeFieldError);
   return {
-    warnings: [...warnings, ...conflicts],
+    warnings: [...warnings.slice(0, MAX_ERRORS_SHOWN), ...conflicts],
     ...(errors.length === 0 ? {} : { refusal: describe(errors) }),
   };
 }
@@ -227,26 +221,4 @@ async function refuseWhileUsed(
       `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ` +
       `${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
   };
-}
-
-/**
- * Warns if the pool overlaps the pod or Service CIDRs, unless listing them fails or is slow. After
- * 10 seconds, the API server would refuse the pool.
- */
-async function poolWarnings(
-  pool: CustomResource,
-  existing: ExistingObjects,
-): Promise<readonly string[]> {
-  const abort = new AbortController();
-  const late = sleep(systemClock, WARNING_WITHIN_MS, abort.signal).then(() => undefined);
-  const lists = Promise.all([existing.nodes(), existing.serviceCidrs()]).catch(() => undefined);
-  const [nodes, serviceCidrs] = (await Promise.race([lists, late])) ?? [[], []];
-  abort.abort();
-  const warning = clusterNetworkOf(pool, { nodes, serviceCidrs });
-  return warning === undefined ? [] : [`${warning.message} ${warning.nextStep}`];
-}
-
-async function peerWarnings({ spec }: CustomResource): Promise<readonly string[]> {
-  const deprecated = fieldsOf(spec)["disableMP"] === true;
-  return deprecated ? ["spec.disableMP is deprecated and has no effect. Remove it."] : [];
 }

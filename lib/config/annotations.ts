@@ -3,6 +3,7 @@
  * current one, and `metallb.universe.tf/` is MetalLB's former one, which many manifests still use.
  */
 import type { ObjectMeta } from "../kube/objects.ts";
+import { mistakeIn, mistakeInFreeText } from "../typing-mistakes.ts";
 
 /** The current prefix: Herald reads it first, and writes no other. */
 export const ANNOTATION_PREFIX = "metallb.io/";
@@ -105,27 +106,64 @@ export function disablesConnectionTest({ annotations }: Pick<ObjectMeta, "annota
   return annotations?.[CONNECTION_TEST] === "false";
 }
 
-/**
- * The key of the first annotation that has one of Herald's prefixes, but that Herald doesn't
- * know.
- */
+/** The key of the first annotation that seems to be meant for Herald, which doesn't know it. */
 export function unknownAnnotationKey(
   annotations: Readonly<Record<string, string>>,
 ): string | undefined {
   return Object.keys(annotations).find(
-    (key) => /^metallb\.(io|universe\.tf)\//.test(key) && !ANNOTATIONS_READ.includes(key),
+    (key) => !ANNOTATIONS_READ.includes(key) && isMeantForHerald(key.toLowerCase()),
   );
 }
 
-/** A warning about a misspelled name or value of an annotation. Undefined if there is none. */
+/** Whether a lowercase key has one of Herald's prefixes, or a similar one and a known name. */
+function isMeantForHerald(key: string): boolean {
+  if (key.startsWith(ANNOTATION_PREFIX) || key.startsWith(LEGACY_ANNOTATION_PREFIX)) return true;
+  const name = /^metal{1,2}-?l?b[a-z.]{0,16}(\/.*)/.exec(key)?.[1];
+  return name !== undefined && ANNOTATIONS_READ.some((known) => known.toLowerCase().endsWith(name));
+}
+
+/**
+ * A warning about a misspelled name or value of an annotation. Undefined if there is none. A tenant
+ * can write any text into a value, so the warning quotes none.
+ */
 export function unknownAnnotationWarning({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {
-  if (!["true", "false", undefined].includes(annotations[CONNECTION_TEST])) {
-    return `The annotation ${CONNECTION_TEST} has no effect, because it isn't "true" or "false".`;
-  }
   const key = unknownAnnotationKey(annotations);
-  if (key === undefined) return undefined;
+  return (
+    connectionTestWarning(annotations[CONNECTION_TEST]) ??
+    (key === undefined ? undefined : unknownKeyWarning(key)) ??
+    sharingKeyWarning(readServiceAnnotations({ annotations }).allowSharedIp)
+  );
+}
+
+function connectionTestWarning(value: string | undefined): string | undefined {
+  if (value === undefined || value === "true" || value === "false") return undefined;
+  const mistake = mistakeInLowercaseName(value);
+  return (
+    `The annotation ${CONNECTION_TEST} has no effect, because it isn't "true" or "false"` +
+    (mistake === undefined ? "." : `: it ${mistake}.`)
+  );
+}
+
+function sharingKeyWarning(key = ""): string | undefined {
+  const mistake = mistakeInFreeText(key);
+  if (mistake === undefined) return undefined;
+  return (
+    `The sharing key in the annotation ${ALLOW_SHARED_IP} ${mistake}, ` +
+    "so it matches only keys that have this too."
+  );
+}
+
+/**
+ * The typing mistake in a value that must be in lowercase, such as the name of a pool or a node, as
+ * a predicate like "ends with a space". It contains no part of the value.
+ */
+export function mistakeInLowercaseName(value: string): string | undefined {
+  return mistakeIn(value) ?? (/[A-Z]/.test(value) ? "isn't in lowercase" : undefined);
+}
+
+function unknownKeyWarning(key: string): string {
   const written = bigrams(key);
   const similarity = (known: string): number =>
     bigrams(known).filter((pair) => written.includes(pair)).length;
@@ -133,7 +171,8 @@ export function unknownAnnotationWarning({
     (each) => each.startsWith(ANNOTATION_PREFIX) && each !== IP_ALLOCATED_FROM_POOL,
   );
   const [closest] = candidates.toSorted((a, b) => similarity(b) - similarity(a));
-  return `The annotation ${key} has no effect. Did you mean ${closest}?`;
+  const cause = /[A-Z].*\//.test(key) ? ", because its prefix isn't in lowercase" : "";
+  return `The annotation ${key} has no effect${cause}. Did you mean ${closest}?`;
 }
 
 /** The pairs of adjacent letters in a key, without its prefix. */

@@ -1,6 +1,13 @@
 /** Reads IPAddressPool resources. */
 import type { CustomResource } from "../kube/objects.ts";
-import { AddressError, formatIpRange, parseIpRange, type IpRange } from "../net/ip-address.ts";
+import {
+  AddressError,
+  formatIpAddress,
+  formatIpRange,
+  parseIpAddress,
+  parseIpRange,
+  type IpRange,
+} from "../net/ip-address.ts";
 import { isSameConfig, type Pool, type ServiceAllocation } from "./config.ts";
 import {
   childFieldsOf,
@@ -37,6 +44,30 @@ export function readIpAddressPool(object: ResourceInput, errors: FieldErrors): P
 export function validRangesOf({ metadata: { name }, spec }: CustomResource): readonly IpRange[] {
   const ignored = new FieldErrors({ kind: "IPAddressPool", name });
   return readIpAddressPool({ name, spec }, ignored).ranges;
+}
+
+/**
+ * A warning for each CIDR of the pool that doesn't start at its first address. As in MetalLB,
+ * 192.168.1.240/24 is the whole subnet, although its author may mean the part from .240 on.
+ */
+export function hostBitsWarnings({
+  metadata: { name },
+  spec,
+}: CustomResource): { readonly message: string; readonly nextStep: string }[] {
+  const ignored = new FieldErrors({ kind: "IPAddressPool", name });
+  return readList(readSpec({ spec }, ignored)("addresses")).flatMap((entry) => {
+    const range = readRange(entry);
+    const [address = "", length] = String(entry.value).trim().split("/");
+    if (range === undefined || length === undefined) return [];
+    const { family, first, last } = range;
+    if (parseIpAddress(address).value === first) return [];
+    const ends = [first, last].map((value) => formatIpAddress({ family, value }));
+    // The webhook truncates a warning after 256 characters, so both texts are short.
+    return {
+      message: `${address}/${length} has host bits, so it means all of ${ends.join("-")}.`,
+      nextStep: `Write ${formatIpRange(range)} if you mean that, or else the range that you mean.`,
+    };
+  });
 }
 
 /**

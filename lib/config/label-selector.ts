@@ -3,6 +3,7 @@
  * rules of Kubernetes, a selector must not repeat a value, requirement, or selector, because that
  * is usually a mistake.
  */
+import { quoteMistyped } from "../typing-mistakes.ts";
 import type { LabelRequirement, LabelSelector, Labels } from "./config.ts";
 import {
   readList,
@@ -147,7 +148,7 @@ function readRequirement(field: Field): LabelRequirement | undefined {
   if (!isOperator(operator)) {
     operatorField.errors.add(
       operatorField.path,
-      `${JSON.stringify(operator)} is not a valid label selector operator: use In, NotIn, ` +
+      `${quoteMistyped(operator)} is not a valid label selector operator: use In, NotIn, ` +
         "Exists or DoesNotExist",
     );
     return undefined;
@@ -173,7 +174,7 @@ function checkLabelKey(field: Field, key: string): void {
   const prefixOk =
     prefix === undefined || (prefix.length <= MAX_LABEL_PREFIX && DNS_NAME.test(prefix));
   if (!prefixOk || !isLabelName(name)) {
-    field.errors.add(field.path, `invalid label key ${JSON.stringify(key)}`);
+    field.errors.add(field.path, `invalid label key ${quoteMistyped(key)}`);
   }
 }
 
@@ -183,7 +184,7 @@ function isLabelName(text: string): boolean {
 
 function checkLabelValue(field: Field, value: string): void {
   if (value !== "" && !isLabelName(value)) {
-    field.errors.add(field.path, `invalid label value ${JSON.stringify(value)}`);
+    field.errors.add(field.path, `invalid label value ${quoteMistyped(value)}`);
   }
 }
 

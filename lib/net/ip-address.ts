@@ -2,6 +2,7 @@
  * IP addresses and ranges as values. They are parsed once, compared as integers, and printed in one
  * canonical form, which is also the key of every map. RFC 4291 §2.2, RFC 5952 §4.
  */
+import { quoteMistyped, quoteVisibly } from "../typing-mistakes.ts";
 
 /** The version of the Internet Protocol, spelled as in a Service's `ipFamilies`. */
 export type IpFamily = "IPv4" | "IPv6";
@@ -57,7 +58,8 @@ export function familyBits(family: IpFamily): bigint {
  */
 export function parseIpAddress(text: string): IpAddress {
   if (text.length > MAX_ADDRESS_TEXT) {
-    throw new AddressError(`invalid IP address "${text.slice(0, MAX_ADDRESS_TEXT)}..."`);
+    const start = `${text.slice(0, MAX_ADDRESS_TEXT)}...`;
+    throw new AddressError(`invalid IP address ${quoteMistyped(start)}`);
   }
   const value = isIpv6(text) ? parseIpv6(text) : undefined;
   if (value !== undefined) {
@@ -66,7 +68,7 @@ export function parseIpAddress(text: string): IpAddress {
       : { family: "IPv6", value };
   }
   const ipv4 = parseIpv4(text);
-  if (ipv4 === undefined) throw new AddressError(`invalid IP address ${JSON.stringify(text)}`);
+  if (ipv4 === undefined) throw new AddressError(`invalid IP address ${quoteMistyped(text)}`);
   return { family: "IPv4", value: ipv4 };
 }
 
@@ -193,18 +195,19 @@ export function ipAddressFromBytes(bytes: Uint8Array): IpAddress {
  * @throws AddressError with MetalLB's words: invalid CIDR, invalid IP range.
  */
 export function parseIpRange(text: string): IpRange {
-  return text.includes("-") ? parseStartEnd(text) : parseCidr(text);
+  return /\p{Dash}/u.test(text) ? parseStartEnd(text) : parseCidr(text);
 }
 
 function parseStartEnd(text: string): IpRange {
-  const invalid = `invalid IP range ${JSON.stringify(text)}`;
+  if (!text.includes("-")) throw new AddressError(`invalid IP range ${quoteMistyped(text)}`);
+  const invalid = `invalid IP range ${quoteVisibly(text)}`;
   const parts = text.split("-").map((part) => part.trim());
   if (parts.length !== 2) throw new AddressError(invalid);
   const [start, end] = parts.map((part) => {
     try {
       return parseIpAddress(part);
     } catch (error) {
-      const message = `${invalid}: ${JSON.stringify(part)} is not an IP address`;
+      const message = `${invalid}: ${quoteMistyped(part)} is not an IP address`;
       throw new AddressError(message, { cause: error });
     }
   });
@@ -235,7 +238,7 @@ export function formatIpRange({ family, first, last }: IpRange): string {
 export function parseCidr(text: string): IpRange {
   const match = /^([^/]+)(?:\/0*([0-9]{1,3}))?$/.exec(text.trim());
   const refuse = (options?: ErrorOptions): AddressError =>
-    new AddressError(`invalid CIDR ${JSON.stringify(text)}`, options);
+    new AddressError(`invalid CIDR ${quoteMistyped(text.trim())}`, options);
   if (match === null) throw refuse();
   let address: IpAddress;
   try {

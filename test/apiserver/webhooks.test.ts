@@ -256,6 +256,16 @@ describe.skipIf(found.kind === "missing")(
       expect(await server.kubectl(read)).toEqual(before);
     });
 
+    test("warn of a pool that doesn't exist, except in a dry run", async () => {
+      const spec = { ipAddressPools: ["later"] };
+      expect(
+        await apply("L2Advertisement", "a", spec, { flags: ["--dry-run=server"] }),
+      ).toMatchObject({ code: 0, stderr: "" });
+      expect(await apply("L2Advertisement", "a", spec)).toMatchObject(
+        warned(`IPAddressPool "later" doesn't exist yet`),
+      );
+    });
+
     test("check peers against the existing nodes, in both versions", async () => {
       await client.create(nodes, { metadata: { name: "n1", labels: { zone: "a" } } });
       await client.create(nodes, { metadata: { name: "n2", labels: { zone: "b" } } });

@@ -139,6 +139,14 @@ describe.skipIf(!hasHelm)(
       expect(() => renderedObjects({ values })).toThrow(`"${range}" in layer2Addresses isn't`);
     });
 
+    test.each([
+      ["10.0.0.1\u201310.0.0.9", '"\\u2013", an en dash'],
+      ["10.0.0.0/24\u200b", '"\\u200b", which is invisible'],
+    ])("name the character that is hard to see in the range %j", (range, cause) => {
+      const values = JSON.stringify({ layer2Addresses: [range] });
+      expect(() => renderedObjects({ values })).toThrow(cause);
+    });
+
     test("pass well-formed ranges to the controller", () => {
       const objects = renderedObjects({ values: JSON.stringify({ layer2Addresses: RANGES }) });
       const { args } = containerOf(find(objects, "Deployment", "herald-controller"));

@@ -145,7 +145,7 @@ spec:
                 password:
                   description: >-
                     TCP MD5 password of the session (RFC 2385). Anyone who can read this object can
-                    read the password, so prefer passwordSecret.
+                    read the password, so prefer passwordSecret. A line break at its end is ignored.
                   type: string
                 bfdProfile:
                   description: Name of the BFDProfile for this session. If unset, BFD is disabled.
@@ -375,7 +375,7 @@ spec:
                 password:
                   description: >-
                     TCP MD5 password of the session (RFC 2385). Anyone who can read this object can
-                    read the password, so prefer passwordSecret.
+                    read the password, so prefer passwordSecret. A line break at its end is ignored.
                   type: string
                 passwordSecret:
                   description: >-

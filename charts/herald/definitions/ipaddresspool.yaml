@@ -78,7 +78,8 @@ spec:
                 addresses:
                   description: >-
                     IPv4 or IPv6 addresses, as CIDRs (192.168.10.0/24) or ranges
-                    (192.168.9.1-192.168.9.5). Write a single address with /32 or /128. A pool needs
+                    (192.168.9.1-192.168.9.5). A CIDR with host bits means its whole subnet.
+                    Write a single address with /32 or /128. A pool needs
                     at least one entry. Entries must not overlap each other or other pools.
                   type: array
                   items:

@@ -3,7 +3,12 @@
 {{- define "herald.refuseMalformedRanges" -}}
 {{- range .Values.layer2Addresses -}}
 {{- if not (include "herald.isRange" .) -}}
-{{- fail (printf "\n\nvalues: %q in layer2Addresses isn't a range of IP addresses. Write the lowest and the highest address in full, as in 192.168.1.240-192.168.1.250, or a CIDR block, as in 192.168.1.240/29." .) -}}
+{{- $cause := "" -}}
+{{- with regexFind "[^ -~]" . -}}
+{{- $kind := ternary "an en dash or a similar dash instead of \"-\"" "which is invisible or isn't ASCII" (regexMatch "[\\p{Pd}\u2212]" .) -}}
+{{- $cause = printf ", because it contains %+q, %s" . $kind -}}
+{{- end -}}
+{{- fail (printf "\n\nvalues: %+q in layer2Addresses isn't a range of IP addresses%s. Write the lowest and the highest address in full, as in 192.168.1.240-192.168.1.250, or a CIDR block, as in 192.168.1.240/29." . $cause) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

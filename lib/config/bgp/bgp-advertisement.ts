@@ -3,6 +3,7 @@
  * and the attributes.
  */
 import { familyBits, formatIpRange, type IpFamily, type IpRange } from "../../net/ip-address.ts";
+import { quoteMistyped } from "../../typing-mistakes.ts";
 import type { LabelSelector } from "../config.ts";
 import {
   readBoolean,
@@ -184,7 +185,7 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
     } else if (names !== undefined && !looksLikeValue(text)) {
       element.errors.addConflict(
         element.path,
-        `unknown community ${JSON.stringify(text)}: no Community defines this name`,
+        `unknown community ${quoteMistyped(text)}: no Community defines this name`,
       );
     }
   }

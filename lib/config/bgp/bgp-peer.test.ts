@@ -87,6 +87,9 @@ describe("a BGPPeer", () => {
     ],
     [{ peerPort: 0 }, { port: 179 }],
     [{ password: "p", passwordSecret: {} }, { password: { kind: "text", text: "p" } }],
+    [{ password: " p \r\n" }, { password: { kind: "text", text: " p " } }],
+    [{ password: `${"x".repeat(80)}\n` }, { password: { kind: "text", text: "x".repeat(80) } }],
+    [{ password: "\n" }, { password: undefined }],
     [{ holdTime: "9s" }, { holdTimeSeconds: 9, keepaliveTimeSeconds: 3 }],
     [{ keepaliveTime: "10s" }, { holdTimeSeconds: 30, keepaliveTimeSeconds: 10 }],
     [

@@ -4,6 +4,7 @@
  * `large:1:2:3` (RFC 8092).
  */
 import { compareText } from "../../compare-text.ts";
+import { quoteMistyped, quoteVisibly } from "../../typing-mistakes.ts";
 import {
   readList,
   readSpec,
@@ -87,13 +88,13 @@ export function readCommunityValue(field: Field): BgpCommunity | undefined {
     field.errors.add(
       field.path,
       "invalid community value: expected community to be of format <uint16>:<uint16> or " +
-        `large:<uint32>:<uint32>:<uint32>, not ${JSON.stringify(text)}`,
+        `large:<uint32>:<uint32>:<uint32>, not ${quoteMistyped(text)}`,
     );
   } else if (wrong >= 0) {
     field.errors.add(
       field.path,
-      `invalid community value: invalid section ${JSON.stringify(sections[wrong])} of ` +
-        `community ${JSON.stringify(text)}: must be a number from 0 to ${max}`,
+      `invalid community value: invalid section ${quoteMistyped(sections[wrong] ?? "")} of ` +
+        `community ${quoteVisibly(text)}: must be a number from 0 to ${max}`,
     );
   } else {
     return { kind, numbers };

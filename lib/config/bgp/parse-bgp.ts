@@ -3,6 +3,7 @@
  * and never throws. Unknown fields are ignored.
  */
 import type { CustomResource } from "../../kube/objects.ts";
+import { quoteMistyped } from "../../typing-mistakes.ts";
 import { checkEach, type CheckResult } from "../check-each.ts";
 import { configText, type Labels, type LabelSelector, type ParseResult } from "../config.ts";
 import { FieldErrors, readSpec } from "../field-errors.ts";
@@ -183,7 +184,7 @@ function checkPeers(
       const { bfdProfile } = peer;
       const lacksProfile = bfdProfile !== undefined && isUnknownProfile(bfdProfile);
       if (lacksProfile) {
-        errors.addConflict("spec.bfdProfile", `unknown BFDProfile ${JSON.stringify(bfdProfile)}`);
+        errors.addConflict("spec.bfdProfile", `unknown BFDProfile ${quoteMistyped(bfdProfile)}`);
       }
       const unique = unlessDuplicate(peer, errors, others, shareANode);
       return lacksProfile ? undefined : unique;

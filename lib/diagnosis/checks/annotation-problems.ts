@@ -2,6 +2,7 @@
 
 import {
   ANNOTATIONS_READ,
+  mistakeInLowercaseName,
   PREFERRED_NODE,
   unknownAnnotationWarning,
 } from "../../config/annotations.ts";
@@ -50,7 +51,10 @@ function* mistakesIn(metadata: ObjectMeta, nodes: ReadonlySet<string>): Iterable
   // A tenant can write any text into the annotation, so the message doesn't quote it.
   const preferred = annotations[PREFERRED_NODE] ?? "";
   if (preferred !== "" && !nodes.has(preferred)) {
-    const message = `The annotation ${PREFERRED_NODE} names no existing node, so it has no effect.`;
+    const mistake = mistakeInLowercaseName(preferred);
+    const message =
+      `The annotation ${PREFERRED_NODE} names no existing node, so it has no effect.` +
+      (mistake === undefined ? "" : ` Its value ${mistake}.`);
     const nextStep = "Use a name that 'kubectl get nodes' lists, or remove the annotation.";
     yield { reason: "UnknownPreferredNode", message, nextStep };
   }

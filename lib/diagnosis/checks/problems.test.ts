@@ -396,6 +396,13 @@ describe("problems", () => {
     ]);
   });
 
+  test("names the typing mistake in a preferred node", () => {
+    const annotations = { "metallb.io/preferred-node": "node1 " };
+    const services = [service("web", "10.0.0.1", { annotations })];
+    const [problem] = explainCluster(snapshotWith({ services })).problems;
+    expect(problem?.message).toContain("Its value ends with a space.");
+  });
+
   test("ignores Services of another load balancer", () => {
     const services = [
       service("web", "10.0.0.1", { loadBalancerClass: "other" }),

@@ -2,7 +2,7 @@
  * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
  * so that the chart can limit the speakers to these Secrets.
  */
-import { type BgpPeer, MAX_PASSWORD_BYTES } from "../../../lib/config/bgp/bgp-peer.ts";
+import { type BgpPeer, MAX_PASSWORD_BYTES, passwordIn } from "../../../lib/config/bgp/bgp-peer.ts";
 import type { FieldError } from "../../../lib/config/config.ts";
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
@@ -111,13 +111,8 @@ export class PeerPasswords {
         problem: `There is no Secret ${name} of type ${PASSWORD_SECRET_TYPE} with a password.`,
       };
     }
-    // A Secret that was created from a file often ends with a line break. Remove it, because no
-    // router can have a line break in its password.
-    const text = Buffer.from(encoded, "base64")
-      .toString()
-      .replace(/\r?\n$/, "");
-    // As in MetalLB, an empty password means that the session has no password.
-    if (text === "") return {};
+    const text = passwordIn(Buffer.from(encoded, "base64").toString());
+    if (text === undefined) return {};
     if (Buffer.byteLength(text) > MAX_PASSWORD_BYTES) {
       return {
         problem: `The password in Secret ${name} is longer than ${MAX_PASSWORD_BYTES} bytes.`,
