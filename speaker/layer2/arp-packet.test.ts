@@ -61,6 +61,14 @@ describe("ARP vectors", () => {
 });
 
 describe("ARP packet", () => {
+  test("with the hardware type of IEEE 802 networks reads like one of Ethernet", () => {
+    fc.assert(
+      fc.property(packet, (value) => {
+        expect(decodeArpPacket(encodeArpPacket(value).with(15, 6))).toEqual(value);
+      }),
+    );
+  });
+
   test("round-trips through encoding, with any padding", () => {
     fc.assert(
       fc.property(packet, fc.uint8Array({ maxLength: 64 }), (value, padding) => {

@@ -38,6 +38,8 @@ const ETHER_TYPE_ARP = 0x0806;
 /** EtherTypes of VLAN tags: 802.1Q and 802.1ad. */
 const VLAN_ETHER_TYPES: readonly number[] = [0x8100, 0x88a8];
 const HARDWARE_ETHERNET = 1;
+/** Some hosts send this type on Ethernet. Linux answers them too, with `HARDWARE_ETHERNET`. */
+const HARDWARE_IEEE_802 = 6;
 const PROTOCOL_IPV4 = 0x0800;
 const IPV4_LENGTH = 4;
 /** Bytes of the Ethernet header and the ARP packet. The sender's hardware pads the frame to 60. */
@@ -62,9 +64,9 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
     throw reader.error(`EtherType 0x${etherType.toString(16)} is not ARP`, "RFC 826 Packet format");
   }
   const hardwareType = reader.u16();
-  if (hardwareType !== HARDWARE_ETHERNET) {
+  if (hardwareType !== HARDWARE_ETHERNET && hardwareType !== HARDWARE_IEEE_802) {
     throw reader.error(
-      `hardware type ${hardwareType} is not Ethernet`,
+      `hardware type ${hardwareType} is neither Ethernet nor IEEE 802`,
       "RFC 826 Packet Reception, ar$hrd",
     );
   }
