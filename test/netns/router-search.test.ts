@@ -1,5 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import { inNetworkNamespace } from "../../lab/network-namespace.ts";
+import {
+  bindToDevice,
+  openIpDescriptor,
+  sendToIp,
+  setOption,
+} from "../../speaker/linux/libc-inet.ts";
+import { close } from "../../speaker/linux/libc.ts";
+import { findNeighborRouter } from "../../speaker/linux/sockets/neighbor-router.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
 import { withSkipReason } from "../skip-reason.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
@@ -19,6 +27,35 @@ test.skipIf(reason !== undefined)(
     expect(await Promise.all(ends)).toEqual(
       ends.map(() => "no router on eth0 sends router advertisements"),
     );
+  },
+);
+
+test.skipIf(reason !== undefined)(
+  withSkipReason("a node finds a router whose advertisement has nothing but zeros", reason),
+  async () => {
+    const pair = makeVethPair("zeros");
+    onTestFinished(() => pair.remove());
+    pair.ip(pair.speaker, "address", "add", "fe80::1/64", "dev", "eth0", "nodad");
+    pair.ip(pair.client, "address", "add", "fe80::2/64", "dev", "eth0", "nodad");
+    const fd = inNetworkNamespace(pair.client, () => openIpDescriptor("::", "icmp"));
+    bindToDevice(fd, "eth0");
+    // IPV6_MULTICAST_HOPS
+    setOption(fd, { level: 41, name: 18, value: Int32Array.of(255) });
+    const advertisement = new Uint8Array(16).with(0, 134);
+    const timer = setInterval(
+      () => sendToIp(fd, advertisement, { address: "ff02::1", port: 0 }),
+      100,
+    );
+    onTestFinished(() => {
+      clearInterval(timer);
+      close(fd);
+    });
+    const result = await new Promise((end) =>
+      inNetworkNamespace(pair.speaker, () =>
+        findNeighborRouter("eth0", { onFound: end, onFailed: end }),
+      ),
+    );
+    expect(result).toMatch(/^fe80::.*%eth0$/);
   },
 );
 
