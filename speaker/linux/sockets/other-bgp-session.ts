@@ -25,7 +25,6 @@ interface TcpSocket {
   readonly inode: number;
 }
 
-const BGP_PORT = 179;
 /** An IPv6 socket can have an IPv4 connection, so both tables count for IPv4. See proc_net(5). */
 const SOCKET_TABLES = ["/proc/net/tcp", "/proc/net/tcp6"];
 /**
@@ -77,9 +76,14 @@ async function runBatch(): Promise<void> {
   }
 }
 
-/** Whether the socket is a BGP session between the two ends. Either end can have opened it. */
+/**
+ * Whether the socket is a BGP session between the two ends. Either end can have opened it. A
+ * session on another port belongs to another daemon of the router, which Herald doesn't disturb.
+ */
 function isSession({ local, remote }: TcpSocket, { source, router }: SessionEnds): boolean {
-  const isBgp = remote.port === router.port || local.port === BGP_PORT;
+  // With a router on this node, such a socket is the router's own end of a session.
+  const isAccepted = local.port === router.port && source !== router.address;
+  const isBgp = remote.port === router.port || isAccepted;
   return isBgp && local.address === source && remote.address === router.address;
 }
 

@@ -174,6 +174,15 @@ onLinux("beside another session with the router", () => {
     expect(await attempt(target)).toBe("connected");
   });
 
+  test("sends nothing if the router has opened the other program's session", async () => {
+    const target = await listen(closeWithPeer);
+    const other = createServer(closeWithPeer).listen(target.port, "127.0.0.2");
+    onTestFinished(() => void other.close());
+    await once(other, "listening");
+    await connectAsOther("127.0.0.2", target);
+    expect(await attempt({ ...target, sourceAddress: "127.0.0.2" })).toBe("OtherSpeaker");
+  });
+
   test("connects from another source address", async () => {
     const target = await listen(closeWithPeer);
     await connectAsOther("127.0.0.1", target);
