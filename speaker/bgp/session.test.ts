@@ -1,36 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
-import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
+import type { Route } from "../../lib/placement/route.ts";
+import { type Message, MessageType } from "./message-stream.ts";
 import { decodeNotification, encodeNotification } from "./notification-message.ts";
-import { decodeOpen, encodeOpen, isExtendedOpen, type OpenMessage } from "./open-message.ts";
-import { BgpSession, type SessionOutput } from "./session.ts";
-import type { SessionSettings } from "./settings.ts";
-
-const settings: SessionSettings = {
-  asn: 64_512,
-  peerAsn: 64_513,
-  identifier: 0x0a00_0002,
-  holdTimeSeconds: 90,
-  keepaliveTimeSeconds: 30,
-  connectTimeSeconds: 5,
-  families: ["IPv4"],
-  gracefulRestart: false,
-};
-const routerOpen: OpenMessage = {
-  asn: 64_513,
-  holdTimeSeconds: 180,
-  identifier: 0x0a00_0001,
-  families: ["IPv4", "IPv6"],
-  fourOctetAsn: true,
-  extendedNextHop: false,
-  gracefulRestart: undefined,
-};
-const local = {
-  family: "IPv4",
-  addresses: { IPv4: parseIpAddress("10.0.0.2"), IPv6: parseIpAddress("fd00::2") },
-} as const;
-const noJitter = { next: (): number => 1 };
+import { decodeOpen, encodeOpen, isExtendedOpen } from "./open-message.ts";
+import { local, routerOpen, routesOf, SessionWithRouter, settings } from "./session-fake.ts";
 
 function route(cidr: string, attributes: Partial<Route> = {}): Route {
   const { family, first } = parseCidr(cidr);
@@ -43,60 +17,6 @@ function route(cidr: string, attributes: Partial<Route> = {}): Route {
     communities: [],
     ...attributes,
   };
-}
-
-function routesOf(routes: readonly Route[]): Routes {
-  return new Map(routes.map((each) => [formatPrefix(each), each]));
-}
-
-/** A BGP session on a virtual clock. The test supplies each message of the router. */
-class SessionWithRouter {
-  readonly session: BgpSession;
-  now = 0;
-  readonly #stream = new MessageStream();
-
-  constructor(changes: Partial<SessionSettings> = {}, routes: Route[] = [], random = noJitter) {
-    this.session = new BgpSession({ ...settings, ...changes }, random, routesOf(routes));
-  }
-
-  handle(input: Parameters<BgpSession["handle"]>[0]): {
-    readonly messages: Message[];
-    readonly kinds: string[];
-  } {
-    const outputs = this.session.handle(input, this.now);
-    return {
-      messages: outputs.flatMap((output) => this.#messagesOf(output)),
-      kinds: outputs.map(({ kind }) => kind).filter((kind) => kind !== "changed"),
-    };
-  }
-
-  /** Time until the session's next timer. */
-  get waitMs(): number {
-    return (this.session.nextTimeout() ?? Number.NaN) - this.now;
-  }
-
-  /** Lets time pass until the session's next timer. */
-  timeout(): ReturnType<SessionWithRouter["handle"]> {
-    this.now = this.session.nextTimeout() ?? Number.NaN;
-    return this.handle({ kind: "timeout" });
-  }
-
-  receive(type: MessageType, body?: Uint8Array): ReturnType<SessionWithRouter["handle"]> {
-    return this.handle({ kind: "received", bytes: encodeMessage(type, body) });
-  }
-
-  establish(open: Partial<OpenMessage> = {}): Message[] {
-    this.timeout();
-    this.handle({ kind: "connected", local });
-    this.receive(MessageType.open, encodeOpen({ ...routerOpen, ...open }));
-    return this.receive(MessageType.keepalive).messages;
-  }
-
-  #messagesOf(output: SessionOutput): Message[] {
-    return output.kind === "send"
-      ? [...this.#stream.push(output.bytes)].map(({ type, body }) => ({ type, body: body.slice() }))
-      : [];
-  }
 }
 
 /** Hexadecimal text without the spaces between its fields. */
@@ -538,5 +458,34 @@ describe("the end of a BGP session", () => {
       prefixesSent: 0,
       problem: expect.stringMatching(/^The router doesn't accept IPv4 routes\. /),
     });
+  });
+});
+
+describe("the router ID", () => {
+  const internal = { peerAsn: 64_512, spareIdentifier: 9 };
+  const sameOpen = { asn: 64_512, identifier: settings.identifier };
+
+  function identifierOfNextOpen(pair: SessionWithRouter, hasRouter = false): number {
+    pair.timeout();
+    const [open] = pair.handle({ kind: "connected", local: { ...local, hasRouter } }).messages;
+    return decodeOpen(open?.body ?? new Uint8Array()).identifier;
+  }
+
+  test("is the spare one only for a router on this node, and only without routerID", () => {
+    expect(identifierOfNextOpen(new SessionWithRouter(internal), true)).toBe(9);
+    expect(identifierOfNextOpen(new SessionWithRouter(internal))).toBe(settings.identifier);
+    expect(identifierOfNextOpen(new SessionWithRouter(), true)).toBe(settings.identifier);
+  });
+
+  test("is the spare one after any router in the same AS has had the default", () => {
+    const pair = new SessionWithRouter(internal);
+    identifierOfNextOpen(pair);
+    pair.receive(MessageType.open, encodeOpen({ ...routerOpen, ...sameOpen }));
+    expect(pair.session.status.problem).toMatch(/same router ID .* next attempt uses another one/);
+    pair.establish(sameOpen);
+    expect(pair.session.status.state).toBe("Established");
+    expect(pair.session.canAdopt({ ...settings, ...internal })).toBe(true);
+    // The user sets routerID to the default.
+    expect(pair.session.canAdopt({ ...settings, peerAsn: 64_512 })).toBe(false);
   });
 });

@@ -97,3 +97,12 @@ test("reads which addresses are temporary or deprecated", () => {
 test("finds none while the interface is down", () => {
   expect(findLocalEnd("10.0.0.2", "10.0.0.1", { lo })).toBeUndefined();
 });
+
+test.each([
+  ["127.0.0.2", true],
+  ["10.9.9.9", true],
+  ["10.0.0.2", true],
+  ["10.0.0.1", undefined],
+])("knows whether the router %s is on this node", (router, expected) => {
+  expect(findLocalEnd("10.0.0.2", router, { lo, eth0 })?.hasRouter).toBe(expected);
+});

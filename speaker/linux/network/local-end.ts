@@ -68,7 +68,8 @@ export function findLocalEnd(
     .toSorted((a, b) => compareSortKeys(a.keys, b.keys));
   const found: Partial<Record<IpFamily, IpAddress>> = { ...addresses };
   for (const { address } of candidates) found[address.family] ??= address;
-  return { family, addresses: found };
+  const hasRouter = LOOPBACK.test(peer) || all.flat().some(({ address }) => address === peer);
+  return { family, addresses: found, ...(hasRouter && { hasRouter }) };
 }
 
 /**

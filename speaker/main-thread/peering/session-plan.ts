@@ -7,6 +7,11 @@ import type { SessionSettings } from "../../bgp/settings.ts";
 import type { SessionPlan } from "./bgp-sessions.ts";
 import { familiesOf } from "./session-state.ts";
 
+type Identifiers = Pick<SessionSettings, "identifier" | "spareIdentifier">;
+
+/** 1.0.0.0 to 126.255.255.255. Routers without RFC 6286 accept only a unicast address as an ID. */
+const SPARE_IDENTIFIERS = { first: 2 ** 24, count: 126 * 2 ** 24 } as const;
+
 /** Plans the sessions of one node. */
 export class SessionPlanner {
   readonly #node: string;
@@ -26,23 +31,22 @@ export class SessionPlanner {
         ...targetOf(peer, password),
         nodeAddresses: () => this.#internalIps().map(formatIpAddress),
       },
-      settings: settingsOf(peer, this.#identifierOf(peer)),
+      settings: settingsOf(peer, this.#identifiersOf(peer)),
       routes,
     };
   }
 
   /**
-   * The router ID of a session. Unless the BGPPeer sets one, it's the same for all sessions of a
-   * node, and different on every node.
+   * The router ID of a session, and its spare. Unless the BGPPeer sets one, they are the same for
+   * all sessions of a node, and different on every node.
    */
-  #identifierOf({ routerId }: BgpPeer): number {
-    if (routerId !== undefined) return Number(routerId.value);
+  #identifiersOf({ routerId }: BgpPeer): Identifiers {
+    if (routerId !== undefined) return { identifier: Number(routerId.value) };
+    const hash = createHash("sha256").update(this.#node).digest().readUInt32BE();
     const address = this.#internalIps().find(({ family }) => family === "IPv4");
-    this.#identifier ??=
-      address === undefined
-        ? createHash("sha256").update(this.#node).digest().readUInt32BE()
-        : Number(address.value);
-    return this.#identifier;
+    this.#identifier ??= address === undefined ? hash : Number(address.value);
+    const { first, count } = SPARE_IDENTIFIERS;
+    return { identifier: this.#identifier, spareIdentifier: first + (hash % count) };
   }
 }
 
@@ -61,11 +65,11 @@ function targetOf(
   };
 }
 
-function settingsOf(peer: BgpPeer, identifier: number): SessionSettings {
+function settingsOf(peer: BgpPeer, identifiers: Identifiers): SessionSettings {
   return {
     asn: peer.localAsn ?? peer.myAsn,
     peerAsn: peer.peerAsn,
-    identifier,
+    ...identifiers,
     holdTimeSeconds: peer.holdTimeSeconds,
     keepaliveTimeSeconds: peer.keepaliveTimeSeconds,
     connectTimeSeconds: peer.connectTimeSeconds,

@@ -18,7 +18,14 @@ import { Bird, Frr } from "./routers.ts";
 const IPV4 = "192.168.10.1";
 const IPV6 = "fd00:10::1";
 
-const ROUTER = `router bgp 64513
+/** The node's end of the cable. Node.js refuses a link-local address with this name as its zone. */
+const UPLINK = "to_tor";
+
+const ROUTER = `interface cable
+ ipv6 nd ra-lifetime 0
+ ipv6 nd ra-hop-limit 0
+exit
+router bgp 64513
  no bgp ebgp-requires-policy
  neighbor 172.20.0.11 remote-as 64512
  neighbor 172.20.0.11 password s3cret
@@ -58,6 +65,30 @@ protocol bgp {
 }
 `;
 
+/**
+ * A BIRD on node2, with the node's address as its router ID. It waits for iBGP sessions from the
+ * speaker, and for a session that the host `backend` opens, as a CNI plugin does.
+ */
+const ON_NODE = `router id 172.20.0.12;
+protocol device {}
+template bgp waiting { local as 64512; passive on; ipv4 { import all; export none; }; }
+protocol bgp loopback from waiting { neighbor 127.0.0.1 as 64512; }
+protocol bgp own from waiting { neighbor 172.20.0.12 as 64512; }
+protocol bgp cni from waiting { neighbor 172.20.0.200 as 64513; }
+`;
+
+/** A BIRD on the host `backend` that has a session with node2. */
+function routerOfNode2(port: number, option: string): string {
+  return `protocol device {}
+protocol bgp {
+  local 172.20.0.200 port ${port} as 64513;
+  neighbor 172.20.0.12 as 64512;
+  ${option};
+  ipv4 { import all; export none; };
+}
+`;
+}
+
 function peer(name: string, node: string, spec: object): string {
   return JSON.stringify({
     apiVersion: "metallb.io/v1beta2",
@@ -80,7 +111,7 @@ const PEERS = [
   }),
   peer("internal", "node3", { peerAddress: "172.20.0.100", myASN: 64513 }),
   peer("unnumbered", "node1", {
-    interface: "cable",
+    interface: UPLINK,
     peerASN: undefined,
     dynamicASN: "external",
     password: "c4ble",
@@ -127,9 +158,9 @@ export function testSessionKinds(lab: () => Lab): void {
     const router = lab().namespace(CLIENT);
     const node = lab().namespace("node1");
     for (const command of [
-      `-n ${router} link add cable type veth peer name cable netns ${node}`,
+      `-n ${router} link add cable type veth peer name ${UPLINK} netns ${node}`,
       `-n ${router} link set cable up`,
-      `-n ${node} link set cable up`,
+      `-n ${node} link set ${UPLINK} up`,
       // Give node3 a second IPv6 address, as OVN-Kubernetes does. The kernel lists this newest
       // address first, but it must not become the next hop.
       `-n ${lab().namespace("node3")} address add fd69::2/112 dev eth0`,
@@ -149,7 +180,7 @@ export function testSessionKinds(lab: () => Lab): void {
     await lab().kubectl(["delete", kinds, "--all", "-n", "metallb-system"]);
     await frr?.stop();
     await clear(lab());
-    await lab().exec("node1", ["ip", "link", "delete", "cable"]);
+    await lab().exec("node1", ["ip", "link", "delete", UPLINK]);
     await lab().exec("node3", ["ip", "address", "delete", "fd69::2/112", "dev", "eth0"]);
   });
 
@@ -203,7 +234,7 @@ export function testSessionKinds(lab: () => Lab): void {
           "jsonpath={range .items[*]}" +
             `{.status.peer} {.status.bfdStatus} {.status.lastError}{"\\n"}{end}`,
         ]);
-        assert.match(text, /^cable Up $/m);
+        assert.match(text, /^to_tor Up $/m);
         // FRR has no BFD for this neighbor.
         assert.match(text, /^fd00:20::100 Down The router doesn't answer BFD packets, /m);
       },
@@ -265,13 +296,7 @@ export function testSessionKinds(lab: () => Lab): void {
   test("the session state and doctor report a router without this neighbor", async () => {
     // The router knows node2 only by its IPv6 address.
     await lab().apply(peer("stranger", "node2", { peerAddress: "172.20.0.100" }));
-    onTestFinished(async () => {
-      await lab().kubectl(["delete", "bgppeer", "stranger", "-n", "metallb-system"]);
-      await eventually(async () => assert.equal((await sessions(lab())).length, PEERS.length), {
-        ...WITHIN,
-        what: "the end of that session",
-      });
-    });
+    onTestFinished(() => deletePeers("stranger"));
     const error =
       "The connection ended before the router started a session. " +
       "Check that the router has this node as a neighbor, and isn't pausing after an error. " +
@@ -281,10 +306,41 @@ export function testSessionKinds(lab: () => Lab): void {
     assert.ok(stdout.replaceAll(/\s+/g, " ").includes(error), stdout);
   });
 
+  test("a router on the node gets the routes, and so does a second daemon elsewhere", async () => {
+    const onNode = new Bird(lab(), "node2");
+    const first = new Bird(lab(), BACKEND_HOST, "first");
+    const second = new Bird(lab(), BACKEND_HOST, "second");
+    for (const bird of [onNode, first, second]) onTestFinished(() => bird.stop());
+    await onNode.start(ON_NODE);
+    await first.start(routerOfNode2(179, "connect delay time 1"));
+    await second.start(routerOfNode2(1179, "passive on"));
+    const expectEstablished = async (name: string): Promise<void> =>
+      assert.match(await onNode.show(`protocols ${name}`), /Established/);
+    await eventually(() => expectEstablished("cni"), { ...WITHIN, what: "the CNI's session" });
+
+    onTestFinished(() => deletePeers("loopback", "own", "second"));
+    const peers = [
+      peer("loopback", "node2", { peerAddress: "127.0.0.1", peerASN: 64512 }),
+      peer("own", "node2", { peerAddress: "172.20.0.12", peerASN: 64512 }),
+      peer("second", "node2", { peerAddress: "172.20.0.200", peerPort: 1179 }),
+    ];
+    await lab().apply(peers.join("\n---\n"));
+    await eventually(
+      async () => {
+        for (const name of ["loopback", "own"]) {
+          assert.match(await onNode.show(`route protocol ${name}`), /192\.168\.10\.1\/32/);
+        }
+        assert.match(await second.show("route"), /192\.168\.10\.1\/32/);
+      },
+      { ...WITHIN, what: "the route from each new session" },
+    );
+    await expectEstablished("cni");
+  });
+
   test("a new password only concerns the sessions that use it", async () => {
     const others = async (): Promise<string[]> =>
       (await sessions(lab()))
-        .filter(({ node, peer: router }) => node !== "node1" || router === "cable")
+        .filter(({ node, peer: router }) => node !== "node1" || router === UPLINK)
         .map(({ node, bgpStatus, since }) => `${node} ${bgpStatus} ${since}`)
         .sort();
     const before = await others();
@@ -356,6 +412,14 @@ export function testSessionKinds(lab: () => Lab): void {
       what: "the settings after the routers' restart",
     });
   });
+
+  async function deletePeers(...names: string[]): Promise<void> {
+    await lab().kubectl(["delete", "bgppeer", ...names, "-n", "metallb-system"]);
+    await eventually(async () => assert.equal((await sessions(lab())).length, PEERS.length), {
+      ...WITHIN,
+      what: "the end of their sessions",
+    });
+  }
 
   async function nft(command: string): Promise<void> {
     const { code, stderr } = await lab().exec("node1", ["nft", command]);
