@@ -29,3 +29,11 @@ export function connectedShareOf({ attempts, connected }: ConnectionCounts): num
 export function isSimilarShare(a: number, b: number): boolean {
   return Math.abs(a - b) <= NOISE;
 }
+
+/** Whether a test has tried only one connection to each port, and so reached only one endpoint. */
+export function hasOneAttemptPerPort(test: {
+  readonly ports?: readonly number[];
+  readonly connections?: ConnectionCounts;
+}): boolean {
+  return test.connections !== undefined && test.connections.attempts === test.ports?.length;
+}

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { services as serviceType } from "../../kube/objects.ts";
+import { type EndpointSlice, services as serviceType } from "../../kube/objects.ts";
 import { stripFor } from "../../kube/strip.ts";
-import { l2Status, service, snapshotWith } from "../cluster/snapshot-fake.ts";
+import { endpoints, l2Status, service, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../summary/report-fake.ts";
 
 describe("a Service with session affinity", () => {
@@ -24,5 +24,43 @@ describe("a Service with session affinity", () => {
       return explainCluster(snapshotWith({ services: [web], l2Statuses: [object] })).services[0];
     });
     expect(sticky).toEqual({ ...plain, summary: `${plain?.summary}${added}` });
+  });
+});
+
+describe("a test with one SYN", () => {
+  const note = "The test reached only one of the Service's endpoints";
+  const one = { attempts: 1, connected: 0, refused: 1 };
+
+  function reportOf(result: string, slices: EndpointSlice[], spec = {}, connections = one): object {
+    const l2Statuses = [l2Status("web", "node1", "FirstInRank", result, connections)];
+    const services = [service("web", "10.0.0.1", spec)];
+    const { services: reports } = explainCluster(
+      snapshotWith({ services, l2Statuses, endpointSlices: slices }),
+    );
+    return { state: reports[0]?.state, hasNote: reports[0]?.summary.includes(note) };
+  }
+
+  const two = endpoints("web", "node1", "node2");
+  const outside = { ...two, endpoints: [{ addresses: [] }, { addresses: [] }] };
+
+  test.each([
+    ["Connected", "reachable"],
+    ["Refused", "degraded"],
+    ["NotForwarded", "degraded"],
+    ["Silence", "uncertain"],
+  ])("with %s doesn't speak for several machines", (result, state) => {
+    expect(reportOf(result, [two])).toEqual({ state, hasNote: true });
+    expect(reportOf(result, [outside])).toEqual({ state, hasNote: true });
+  });
+
+  test("is enough for the only endpoint that clients reach", () => {
+    const down = { state: "unreachable", hasNote: false };
+    const single = endpoints("web", "node1");
+    const metadata = { ...single.metadata, name: "ipv6" };
+    expect(reportOf("Refused", [single, { ...single, metadata, addressType: "IPv6" }])).toEqual(
+      down,
+    );
+    expect(reportOf("Refused", [two], { externalTrafficPolicy: "Local" })).toEqual(down);
+    expect(reportOf("Refused", [two], {}, { ...one, attempts: 2, refused: 2 })).toEqual(down);
   });
 });

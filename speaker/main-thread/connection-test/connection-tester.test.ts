@@ -374,7 +374,7 @@ test("another failure replaces the known one only if it lasts", async () => {
   const before = fixture.patches;
   const tests = fixture.tests.length;
   ports.set(80, "filtered");
-  while (fixture.tests.length < tests + 3) await fixture.pass(100);
+  while (fixture.tests.length < tests + 2) await fixture.pass(100);
   ports.set(80, "closed");
   await fixture.pass(60_000);
   expect(fixture.patches).toBe(before);

@@ -1,7 +1,7 @@
 /**
- * Spaces out the tests of a Service with one pod, which can be a virtual machine with `ufw limit`.
- * That allows five connections in 30 seconds: two of tests, and three of a client that connects
- * every 15 seconds.
+ * Spaces out the tests of a Service with one pod, or with any number of machines, which count as
+ * one pod. They can have `ufw limit`. That allows five connections in 30 seconds: two of tests, and
+ * three of a client that connects every 15 seconds.
  */
 import type { TestResult } from "./connection-test.ts";
 

@@ -8,7 +8,13 @@ import { MAX_ATTEMPTS, type TestOutcome } from "./connection-test.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { runTest } from "./run-test.ts";
 import type { PortOutcome, ServiceOutcome } from "./service-outcome.ts";
-import { combineAddresses, isResultFinal, portsToTest, combinePorts } from "./service-outcome.ts";
+import {
+  combineAddresses,
+  failsEntirely,
+  isResultFinal,
+  portsToTest,
+  combinePorts,
+} from "./service-outcome.ts";
 import type { TesterView, LeaderStatus } from "./tester-view.ts";
 
 /**
@@ -25,6 +31,11 @@ const MAX_RUNS = 4;
  * should work. If one pod fails, 98% of these tests notice.
  */
 const ATTEMPTS_PER_POD = 4;
+/**
+ * The number of connections that check whether a port still fails entirely. More would keep a rate
+ * limit exceeded that an earlier test has hit. With one, a lost SYN would delay the good result.
+ */
+const RETEST_ATTEMPTS = 2;
 
 /** The inputs of one connection test of one Service. */
 export interface ServiceTest extends ConnectionTesterOptions {
@@ -33,6 +44,8 @@ export interface ServiceTest extends ConnectionTesterOptions {
   readonly service: string;
   /** The leader's ServiceL2Status when the test starts. It has the previous result. */
   readonly leader: LeaderStatus;
+  /** The ports to which no connection worked in their last test. This test updates the set. */
+  readonly failingPorts: Set<number>;
   /** Whether the result is no longer needed. The test then ends early. */
   readonly isCanceled: () => boolean;
   /** Counts a port toward the rate limit, and returns the milliseconds to wait before its test. */
@@ -54,22 +67,42 @@ export async function testService(test: ServiceTest): Promise<ServiceOutcome | u
     if (outcomes.length > 0) await sleep(test.clock, test.reserveSlot());
     const outcome = await testPort(test, port);
     if (outcome === undefined) return undefined;
+    if (failsEntirely(outcome)) test.failingPorts.add(port);
+    else test.failingPorts.delete(port);
     outcomes.push({ ...outcome, port });
     if (isResultFinal(outcomes)) break;
   }
   return combinePorts(outcomes, tcpPorts.length);
 }
 
+/** Tests a port. One that failed entirely gets a whole test only after a short retest differs. */
+async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
+  const expected = expectedResult(test.leader, port);
+  if (!test.failingPorts.has(port) || test.podCountOf(test.service) <= 1) {
+    return testUntilConfirmed(test, port, expected);
+  }
+  const outcomes = await testAddresses(test, port, RETEST_ATTEMPTS);
+  if (outcomes === undefined) return undefined;
+  const outcome = combineAddresses(outcomes);
+  // Two lost SYNs to a closed port don't prove that a working Service has failed.
+  const isNewFailure = test.leader.test?.result === "Connected" && outcome.result !== expected;
+  if (failsEntirely(outcome) && !isNewFailure) return outcome;
+  return testUntilConfirmed(test, port, outcome.result === "Connected" ? "Connected" : expected);
+}
+
 /**
- * Tests a port until its result is confirmed: it equals the one in the leader's status, or comes
- * twice in a row. For example, for a port that worked before:
+ * Tests a port until its result is confirmed: it equals the expected one, or comes twice in a
+ * row. For example, for a port that worked before:
  *
  *     Connected                    gives Connected after one short test
  *     Silence, Connected           gives Connected, because the silence was an accident
  *     Silence, Refused, Refused    gives Refused
  */
-async function testPort(test: ServiceTest, port: number): Promise<TestOutcome | undefined> {
-  const expected = expectedResult(test.leader, port);
+async function testUntilConfirmed(
+  test: ServiceTest,
+  port: number,
+  expected: string | undefined,
+): Promise<TestOutcome | undefined> {
   let outcome: TestOutcome | undefined;
   for (let run = 0; run < MAX_RUNS; run += 1) {
     if (run > 0) await sleep(test.clock, CONFIRM_DELAY_MS);

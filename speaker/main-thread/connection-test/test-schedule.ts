@@ -13,8 +13,8 @@
  *     23 s  A test starts, and ends with Connected        83 s  INTERVAL_MS
  *
  * Every speaker keeps the deadlines of all Services, because it can become their tester at any
- * time. A rate limit delays the tests if too many are due, and a Service with one pod has a
- * cooldown after each test.
+ * time. A rate limit delays the tests if too many are due, and a Service with one pod or with
+ * machines has a cooldown after each test.
  */
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { Deadlines } from "../../state-machine/deadlines.ts";
