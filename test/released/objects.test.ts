@@ -10,7 +10,7 @@ import {
 } from "../../controller/down-nodes/pod-readiness.ts";
 import { Layer2Addresses } from "../../controller/installation/layer2-addresses.ts";
 import { ensureMemberlistSecret } from "../../controller/installation/memberlist-secret.ts";
-import { LeaderElector } from "../../controller/leader-election/lease.ts";
+import { LeaderElector, LEASE_NAME } from "../../controller/leader-election/lease.ts";
 import { originOf } from "../../controller/reconcile/assignment-condition.ts";
 import { publishCertificate } from "../../controller/webhook/certificate-secret.ts";
 import { allocatedFromPoolOf } from "../../lib/config/annotations.ts";
@@ -87,7 +87,7 @@ test("a controller waits for the Lease of 0.1.0, and then takes it over", async 
   const { spec } = client.put(leases, OBJECTS.lease);
   const elector = new LeaderElector({
     ...options,
-    name: OBJECTS.lease.metadata.name,
+    name: LEASE_NAME,
     identity: "successor",
     onStartedLeading() {},
     onStoppedLeading() {},
