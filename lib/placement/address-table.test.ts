@@ -95,9 +95,9 @@ describe("AddressTable", () => {
         address: "10.0.0.1",
         group: "10.0.0.1",
         candidates: [
-          { node: "node1", score: 1, interfaces: ["eth0"], sharedIpPenalty: 1 },
+          { node: "node1", score: 1, interfaces: ["eth0"], servingPenalty: 1 },
           { node: "node2", score: 3, interfaces: ["eth0", "eth1"] },
-          { node: "node3", score: 0, interfaces: ["eth1"], sharedIpPenalty: 2 },
+          { node: "node3", score: 0, interfaces: ["eth1"], servingPenalty: 2 },
         ],
       },
     ]);
@@ -106,12 +106,12 @@ describe("AddressTable", () => {
   test("prefers the node of the oldest Service to that of all younger ones", () => {
     const table = new AddressTable();
     table.apply([
-      ["ns/a", { ...announcement(["10.0.0.1"], ["node1"]), creationOrderKey: "2" }],
-      ["ns/b", { ...announcement(["10.0.0.1"], ["node1"]), creationOrderKey: "3" }],
-      ["ns/c", { ...announcement(["10.0.0.1"], ["node2"]), creationOrderKey: "1" }],
+      ["ns/a", { ...announcement(["10.0.0.1"], ["node1"]), seniorityKey: "2" }],
+      ["ns/b", { ...announcement(["10.0.0.1"], ["node1"]), seniorityKey: "3" }],
+      ["ns/c", { ...announcement(["10.0.0.1"], ["node2"]), seniorityKey: "1" }],
     ]);
     expect(table.row("10.0.0.1")?.candidates).toEqual([
-      { node: "node1", score: 0, sharedIpPenalty: 1 },
+      { node: "node1", score: 0, servingPenalty: 1 },
       { node: "node2", score: 0 },
     ]);
   });
@@ -142,9 +142,9 @@ describe("AddressTable", () => {
     ]);
     expect(new Set(table.rows().map((row) => row.group))).toEqual(new Set(["10.0.0.1"]));
     for (const { candidates } of table.rows()) {
-      expect(
-        candidates.filter(({ sharedIpPenalty }) => sharedIpPenalty === undefined),
-      ).toMatchObject([{ node: "node2" }]);
+      expect(candidates.filter(({ servingPenalty }) => servingPenalty === undefined)).toMatchObject(
+        [{ node: "node2" }],
+      );
     }
     const delta = table.apply([["ns/b", undefined]]);
     expect(delta.remove).toEqual(["10.0.0.1"]);
@@ -233,13 +233,13 @@ describe("the election", () => {
 
   test("moves a shared IP when its oldest Service is created again", () => {
     const table = new AddressTable();
-    const on = (node: string, creationOrderKey: string): TableChange => [
+    const on = (node: string, seniorityKey: string): TableChange => [
       `ns/${node}`,
-      { ...announcement(["10.0.0.1"], [node]), creationOrderKey },
+      { ...announcement(["10.0.0.1"], [node]), seniorityKey },
     ];
     table.apply([on("a", "1"), on("b", "2")]);
     const [row] = table.apply([on("a", "3")]).upsert;
-    expect(row?.candidates.map(({ sharedIpPenalty = 0 }) => sharedIpPenalty)).toEqual([1, 0]);
+    expect(row?.candidates.map(({ servingPenalty = 0 }) => servingPenalty)).toEqual([1, 0]);
   });
 
   test("sees a shared IP as new only if all Services are, and as MetalLB's if one is", () => {
@@ -268,7 +268,7 @@ test("one Local Service draws the IP of several others to its node", () => {
     ["ns/b", everywhere],
     ["ns/c", announcement(["10.0.0.1"], ["node2"])],
   ]);
-  expect(upsert[0]?.candidates.map(({ sharedIpPenalty = 0 }) => sharedIpPenalty)).toEqual([1, 0]);
+  expect(upsert[0]?.candidates.map(({ servingPenalty = 0 }) => servingPenalty)).toEqual([1, 0]);
 });
 
 test.each(["ns/a", "ns/b"])("a shared IP has the pods, score, and interfaces of %s", (special) => {

@@ -6,7 +6,7 @@
  * that share one of them, and so on. Its name is its first address (IPv4 before IPv6). All its rows
  * have the same candidates: the nodes that may announce any of its Services, each with its highest
  * score and the interfaces of all. A node that can't serve all of the Services gets a
- * `sharedIpPenalty`, unless no node does better. It's still a backup, so that one Service doesn't
+ * `servingPenalty`, unless no node does better. It's still a backup, so that one Service doesn't
  * go down with the pods of another.
  */
 import { compareText } from "../compare-text.ts";
@@ -18,7 +18,7 @@ import {
   type ClientSample,
   joinInterfaces,
 } from "./eligibility.ts";
-import { sharedIpPenaltiesOf } from "./shared-ip-penalty.ts";
+import { servingPenaltiesOf } from "./serving-penalty.ts";
 
 /** A VIP, and the nodes that may announce it. */
 export interface AddressRow {
@@ -221,16 +221,16 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
     const known = byNode.get(candidate.node);
     byNode.set(candidate.node, known === undefined ? candidate : mergeCandidate(known, candidate));
   }
-  const sharers = announcements.map(({ creationOrderKey, candidates }) => ({
-    creationOrderKey,
+  const sharers = announcements.map(({ seniorityKey, candidates }) => ({
+    seniorityKey,
     nodes: new Set(candidates.map(({ node }) => node)),
   }));
-  const penalties = sharedIpPenaltiesOf(byNode.keys(), sharers);
+  const penalties = servingPenaltiesOf(byNode.keys(), sharers);
   return [...byNode.values()]
     .sort((a, b) => compareText(a.node, b.node))
     .map((candidate) => {
-      const sharedIpPenalty = penalties.get(candidate.node) ?? 0;
-      return sharedIpPenalty === 0 ? candidate : { ...candidate, sharedIpPenalty };
+      const servingPenalty = penalties.get(candidate.node) ?? 0;
+      return servingPenalty === 0 ? candidate : { ...candidate, servingPenalty };
     });
 }
 

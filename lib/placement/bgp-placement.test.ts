@@ -32,7 +32,7 @@ function served(
     ingress: ["10.0.0.17"],
   };
   return {
-    info: service({ key: name, creationOrderKey: name, labels: { name }, ...usual, ...fields }),
+    info: service({ key: name, seniorityKey: name, labels: { name }, ...usual, ...fields }),
     serving: servingEndpointsOf(Array.from(pods, (nodeName) => ({ nodeName }))),
   };
 }

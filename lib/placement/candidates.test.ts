@@ -87,7 +87,7 @@ test("a node still serves while its last pod ends, and another node has a ready 
 
 test("the election learns a Service's age and traffic, and whether its address is new", () => {
   const sample = { protocol: "TCP", port: 80, clients: [] } as const;
-  const facts = { creationOrderKey: "2026", sample, isReplaceable: true };
+  const facts = { seniorityKey: "2026", sample, isReplaceable: true };
   expect(evaluate({ service: service(facts) })).toMatchObject(facts);
 });
 
@@ -122,7 +122,7 @@ test.each([
 });
 
 test("without its preferred node, a Service has the preferences of its advertisement", () => {
-  const candidates = [{ node: "a", score: 5, sharedIpPenalty: 1 }];
+  const candidates = [{ node: "a", score: 5, servingPenalty: 1 }];
   expect(withoutPreferredNode(withPreferredNode(candidates, "a"))).toEqual(candidates);
 });
 

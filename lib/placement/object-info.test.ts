@@ -45,7 +45,7 @@ test.each<[string, Partial<Service>, Partial<ServiceInfo>]>([
   [
     "its age, if it shares",
     annotated("metallb.io/allow-shared-ip", ""),
-    { sharesAddress: true, creationOrderKey: "2026-01-01T00:00:00Z shop/web" },
+    { sharesAddress: true, seniorityKey: "2026-01-01T00:00:00Z shop/web" },
   ],
   [
     "its addresses",

@@ -31,7 +31,7 @@ export function serviceInfo(service: Service): ServiceInfo {
     labels: service.metadata.labels ?? {},
     localTraffic: service.spec.externalTrafficPolicy === "Local",
     sharesAddress,
-    ...(sharesAddress && { creationOrderKey: `${creationTimestamp} ${key}` }),
+    ...(sharesAddress && { seniorityKey: `${creationTimestamp} ${key}` }),
     pool: allocatedFromPoolOf(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
     ...(disablesConnectionTest(service.metadata) && { disablesConnectionTest: true }),

@@ -29,13 +29,13 @@ test.each<[string, Partial<Priority>, Partial<Priority>]>([
   [
     "a better interface beats a lower shared IP penalty",
     {},
-    { interfaceScore: 2, sharedIpPenalty: 1 },
+    { interfaceScore: 2, servingPenalty: 1 },
   ],
-  ["no shared IP penalty beats a low one", { sharedIpPenalty: 1 }, {}],
+  ["no shared IP penalty beats a low one", { servingPenalty: 1 }, {}],
   [
     "a lower shared IP penalty beats readiness",
-    { sharedIpPenalty: 2 },
-    { sharedIpPenalty: 1, isReady: false },
+    { servingPenalty: 2 },
+    { servingPenalty: 1, isReady: false },
   ],
   ["a better interface beats readiness", {}, { interfaceScore: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],

@@ -44,7 +44,7 @@ export function comparePriorities(a: Priority, b: Priority, options: OrderOption
 export function compareSuitability(a: Priority, b: Priority): number {
   return (
     b.interfaceScore - a.interfaceScore ||
-    (a.sharedIpPenalty ?? 0) - (b.sharedIpPenalty ?? 0) ||
+    (a.servingPenalty ?? 0) - (b.servingPenalty ?? 0) ||
     trueFirst(a.isReady, b.isReady) ||
     trueLast(a.isLastResort, b.isLastResort) ||
     trueLast(a.isCordoned, b.isCordoned)

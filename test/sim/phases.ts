@@ -340,7 +340,7 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
       .filter(() => random.next() < 0.6)
       .map(({ id, name }) => ({
         node: name,
-        sharedIpPenalty: chance > 0.7 ? id % 3 : 0,
+        servingPenalty: chance > 0.7 ? id % 3 : 0,
         score: random.next() < 0.2 ? 1 : 0,
         isLastResort: random.next() < 0.2,
         isCordoned: random.next() < 0.2,

@@ -47,12 +47,12 @@ export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[]
     const successor = row?.candidates.find((candidate) => candidate.node === to);
     const own = row?.candidates.find((candidate) => candidate.node === node);
     const isOutranked =
-      successor !== undefined && (successor.sharedIpPenalty ?? 0) < (own?.sharedIpPenalty ?? 0);
+      successor !== undefined && (successor.servingPenalty ?? 0) < (own?.servingPenalty ?? 0);
     const leaves = own === undefined || isOutranked;
     const before = now.table.row(group)?.candidates.find((candidate) => candidate.node === to);
     const isSuccessorWorse =
       successor === undefined ||
-      before?.sharedIpPenalty !== undefined ||
+      before?.servingPenalty !== undefined ||
       successor.isCordoned === true ||
       (successor.isLastResort === true && own?.isLastResort !== true);
     const atCordon = connectionDraining && !isSuccessorWorse;

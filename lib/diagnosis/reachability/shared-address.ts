@@ -3,7 +3,7 @@
  * different nodes, the IP's traffic can go to a node that has no pod of one of the Services.
  */
 
-import { sharedIpPenaltiesOf } from "../../placement/shared-ip-penalty.ts";
+import { servingPenaltiesOf } from "../../placement/serving-penalty.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { listOf } from "../wording.ts";
 import { sentRoutes } from "./bgp.ts";
@@ -52,12 +52,12 @@ function preferredByRouters(ip: string | undefined, cluster: ClusterInfo): strin
   const sharers = (localSharers.get(ip ?? "") ?? []).map(({ info, routes }) => {
     const senders = sentRoutes(routes, [ip], cluster).map(({ node }) => node);
     return {
-      creationOrderKey: info.creationOrderKey,
+      seniorityKey: info.seniorityKey,
       nodes: new Set(senders.filter((node) => !notReady.has(node))),
     };
   });
   const all = sharers.flatMap(({ nodes }) => [...nodes]);
-  return [...sharedIpPenaltiesOf(all, sharers)]
-    .filter(([, sharedIpPenalty]) => sharedIpPenalty === 0)
+  return [...servingPenaltiesOf(all, sharers)]
+    .filter(([, servingPenalty]) => servingPenalty === 0)
     .map(([node]) => node);
 }

@@ -58,7 +58,7 @@ function service(
       labels: {},
       localTraffic: policy === "Local",
       sharesAddress: true,
-      creationOrderKey: String(port),
+      seniorityKey: String(port),
       preferredNode: undefined,
       ingress: ["10.0.0.1"],
       sample: { protocol: "TCP", port, clients: [] },

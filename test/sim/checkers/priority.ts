@@ -58,8 +58,8 @@ export function compareConfiguration(row: AddressRow, id: NodeId, leader: NodeId
   const [keys, leaderKeys] = [id, leader].map((each) => {
     const candidate = row.candidates.find(({ node }) => node === nodeName(each));
     if (candidate === undefined) return undefined;
-    const { isLastResort, isCordoned, score, sharedIpPenalty = 0 } = candidate;
-    return [-sharedIpPenalty, Number(!isLastResort), Number(!isCordoned), score];
+    const { isLastResort, isCordoned, score, servingPenalty = 0 } = candidate;
+    return [-servingPenalty, Number(!isLastResort), Number(!isCordoned), score];
   });
   if (keys === undefined || leaderKeys === undefined) return 0;
   return keys.map((key, index) => key - (leaderKeys[index] ?? 0)).find(Boolean) ?? 0;
@@ -128,7 +128,7 @@ function mustPreempt(cluster: ClusterState, row: AddressRow, id: NodeId, leader:
     const isLeaderStale = !leading.isReady && leading.hasStaleRules;
     if (!node.isReady || (isLeaderStale && node.hasStaleRules)) return false;
     const byRank = failback === "rank" && ranksBefore(row, id, leader);
-    const isSameShare = row.candidates.every(({ sharedIpPenalty = 0 }) => sharedIpPenalty === 0);
+    const isSameShare = row.candidates.every(({ servingPenalty = 0 }) => servingPenalty === 0);
     const difference =
       interfaceKey(present, id, row) - interfaceKey(present, leader, row) ||
       Number(isLeaderStale && isSameShare) ||

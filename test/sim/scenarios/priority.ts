@@ -424,7 +424,7 @@ const rollingUpdate: Scenario = {
  */
 function setPenalties(fixture: Fixture, ...nodes: NodeId[]): void {
   fixture.setCandidates(
-    nodes.map((id, sharedIpPenalty) => ({ node: nodeName(id), score: 0, sharedIpPenalty })),
+    nodes.map((id, servingPenalty) => ({ node: nodeName(id), score: 0, servingPenalty })),
   );
 }
 

@@ -8,7 +8,7 @@ import { compareText } from "../compare-text.ts";
 /** One of the Services on an IP. */
 export interface ServiceOnSharedIp {
   /** The Service's creation time and key, as a text that sorts older Services first. */
-  readonly creationOrderKey?: string | undefined;
+  readonly seniorityKey?: string | undefined;
   /** The nodes that serve the Service. */
   readonly nodes: { has(node: string): boolean };
 }
@@ -22,7 +22,7 @@ export interface ServiceOnSharedIp {
  * So a node that serves all Services wins, whatever their age. Without such a node, a new Service
  * can't draw the IP away from the Services that were there before.
  */
-export function sharedIpPenaltiesOf(
+export function servingPenaltiesOf(
   nodes: Iterable<string>,
   sharers: readonly ServiceOnSharedIp[],
 ): Map<string, number> {
@@ -40,7 +40,5 @@ export function sharedIpPenaltiesOf(
 
 /** A copy of the list, sorted so that the oldest Service comes first. */
 export function oldestFirst(sharers: readonly ServiceOnSharedIp[]): ServiceOnSharedIp[] {
-  return sharers.toSorted((a, b) =>
-    compareText(a.creationOrderKey ?? "", b.creationOrderKey ?? ""),
-  );
+  return sharers.toSorted((a, b) => compareText(a.seniorityKey ?? "", b.seniorityKey ?? ""));
 }

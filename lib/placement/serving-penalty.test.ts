@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { sharedIpPenaltiesOf } from "./shared-ip-penalty.ts";
+import { servingPenaltiesOf } from "./serving-penalty.ts";
 
 const NODES = ["a", "b", "c", "d"];
 /** Generates the Services on one IP, oldest first, each as the list of the nodes that serve it. */
@@ -8,17 +8,17 @@ const services = fc.array(fc.subarray(NODES, { minLength: 1 }), { minLength: 1, 
 
 function bestOf(nodesOfServices: readonly (readonly string[])[]): string[] {
   const sharers = nodesOfServices.map((nodes, age) => ({
-    creationOrderKey: String(age).padStart(2, "0"),
+    seniorityKey: String(age).padStart(2, "0"),
     nodes: new Set(nodes),
   }));
-  const penalties = sharedIpPenaltiesOf(NODES, sharers.toReversed());
+  const penalties = servingPenaltiesOf(NODES, sharers.toReversed());
   return NODES.filter((node) => penalties.get(node) === 0);
 }
 
 test("orders nodes by the oldest Service that tells them apart", () => {
-  const penalties = sharedIpPenaltiesOf(NODES, [
-    { creationOrderKey: "2", nodes: new Set(["b", "c"]) },
-    { creationOrderKey: "1", nodes: new Set(["a", "b"]) },
+  const penalties = servingPenaltiesOf(NODES, [
+    { seniorityKey: "2", nodes: new Set(["b", "c"]) },
+    { seniorityKey: "1", nodes: new Set(["a", "b"]) },
   ]);
   expect(Object.fromEntries(penalties)).toEqual({ b: 0, a: 1, c: 2, d: 3 });
 });
