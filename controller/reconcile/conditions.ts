@@ -34,19 +34,21 @@ export function conditionOf(
 
 /**
  * Returns the list with this condition in it. If the list has an equal condition already, returns
- * the same array. `lastTransitionTime` moves only when the status does.
+ * the same array.
  *
  * @param now RFC 3339, whole seconds.
+ * @param since the `lastTransitionTime`. By default, that moves only when the status does.
  */
 export function withCondition(
   conditions: readonly Condition[],
   condition: NewCondition,
   now: string,
+  since?: string,
 ): readonly Condition[] {
   const old = conditionOf(conditions, condition.type);
   const next: Condition = {
     ...condition,
-    lastTransitionTime: old?.status === condition.status ? old.lastTransitionTime : now,
+    lastTransitionTime: since ?? (old?.status === condition.status ? old.lastTransitionTime : now),
   };
   if (isSameExcept(old, next)) return conditions;
   return old === undefined

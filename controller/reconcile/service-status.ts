@@ -6,10 +6,16 @@ import { IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
 import {
   ADDRESS_ASSIGNED,
   ANNOUNCED,
+  assignedAt,
   wasNeverAnnounced,
 } from "../../lib/config/service-conditions.ts";
 import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
-import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
+import {
+  formatIpAddress,
+  includesAddress,
+  type IpAddress,
+  tryParseIpAddress,
+} from "../../lib/net/ip-address.ts";
 import { conditionOf, type NewCondition, withAnnouncedTime, withCondition } from "./conditions.ts";
 
 /**
@@ -70,7 +76,7 @@ export function statusPatch(
 ): ServiceStatusPatch | undefined {
   const annotations = annotationsPatch(service, desired.pool);
   const ingress = ingressPatch(service, desired.addresses);
-  const conditions = conditionsPatch(service, desired.condition, now);
+  const conditions = conditionsPatch(service, desired, now);
   if (annotations === undefined && ingress === undefined && conditions === undefined) {
     return undefined;
   }
@@ -142,20 +148,39 @@ function isSameIngress(
 
 function conditionsPatch(
   service: Service,
-  condition: NewCondition | undefined,
+  desired: DesiredStatus,
   now: string,
 ): readonly Condition[] | undefined {
+  const { condition } = desired;
   const current = service.status?.conditions ?? [];
   if (condition === undefined) {
     const others = current.filter(({ type }) => type !== ADDRESS_ASSIGNED && type !== ANNOUNCED);
     return others.length === current.length ? undefined : others;
   }
-  const desired = withCondition(current, condition, now);
+  const next = withCondition(current, condition, now, assignmentTime(service, desired, now));
   const isNew =
     condition.status === "True" &&
     statusAddresses(service).length === 0 &&
     conditionOf(current, ANNOUNCED) === undefined;
-  if (isNew) return withCondition(desired, NOT_ANNOUNCED_YET, now);
-  if (desired === current) return undefined;
-  return withAnnouncedTime(desired, { isNew: wasNeverAnnounced(current), now });
+  if (isNew) return withCondition(next, NOT_ANNOUNCED_YET, now);
+  if (next === current) return undefined;
+  return withAnnouncedTime(next, { isNew: wasNeverAnnounced(current), now });
+}
+
+/**
+ * The new time of the condition AddressAssigned, which says when the Service last got an address.
+ * The Services on a shared IP are ordered by it. Undefined if the time stays.
+ */
+function assignmentTime(
+  service: Service,
+  { addresses, condition }: DesiredStatus,
+  now: string,
+): string | undefined {
+  // The message names the addresses, so the time stays if another program has only removed them.
+  const old = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED);
+  if (old?.message === condition?.message) return undefined;
+  const before = statusAddresses(service);
+  if (addresses.some((address) => !includesAddress(before, address))) return now;
+  const isAdopted = addresses.length > 0 && assignedAt(service) === undefined;
+  return isAdopted ? service.metadata.creationTimestamp : undefined;
 }
