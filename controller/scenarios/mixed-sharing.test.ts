@@ -1,7 +1,10 @@
 /** Services whose traffic goes to different nodes share an IP only on request. */
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Service } from "../../lib/kube/objects.ts";
-import { World } from "./world-fake.ts";
+import { stripServiceForSpeaker } from "../../lib/kube/strip.ts";
+import { serviceInfo } from "../../lib/placement/object-info.ts";
+import { seniorFirst } from "../../lib/placement/serving-penalty.ts";
+import { DUAL_STACK, IPV6_ONLY, World } from "./world-fake.ts";
 
 const [FIRST, SECOND] = ["10.0.0.1", "10.0.0.2"];
 const KEY = { "metallb.io/allow-shared-ip": "true" };
@@ -84,4 +87,53 @@ test.each([
   world.change("git", ({ spec }) => Object.assign(spec, edit));
   await world.settle(SETTLED_MS);
   expect([world.ip("git"), world.ip("web")]).toEqual([FIRST, undefined]);
+});
+
+describe("speakers order the Services on an IP", () => {
+  /** The older Service "old", and "new", in the order in which speakers serve them. */
+  function orderOf(world: World): string[] {
+    const infos = ["old", "new"].map((name) =>
+      serviceInfo(stripServiceForSpeaker(world.get(name))),
+    );
+    return seniorFirst(infos).map(({ key }) => key.replace("default/", ""));
+  }
+
+  /** A cluster in which the Services were created a while ago, and no controller has run yet. */
+  async function before(old: Parameters<World["service"]>[1]): Promise<World> {
+    const world = new World();
+    world.pool("p", [`${FIRST}-${SECOND}`, "fd00::1/128"]);
+    world.service("old", { annotations: REQUEST, spec: local(25), ...old });
+    world.service("new", { annotations: REQUEST, spec: local(80), ingress: [FIRST] });
+    await world.settle(SETTLED_MS);
+    return world;
+  }
+
+  test.each([
+    ["by age, if Herald has adopted both", { ingress: [FIRST] }, ["old", "new"]],
+    ["with one that MetalLB had left pending last", {}, ["new", "old"]],
+  ])("%s", async (_, old, expected) => {
+    const world = await before(old);
+    await world.lead();
+    expect([world.ip("old"), ...orderOf(world)]).toEqual([FIRST, ...expected]);
+  });
+
+  test.each([
+    ["has moved there", SECOND, FIRST],
+    ["has got it as its second address", "fd00::1", `${FIRST},fd00::1`],
+  ])("with one last that %s", async (_, former, request) => {
+    const requesting = (ips: string): Record<string, string> => ({
+      ...KEY,
+      "metallb.io/loadBalancerIPs": ips,
+    });
+    const spec = former === SECOND ? local(25) : { ...local(25), ...IPV6_ONLY };
+    const world = await before({ annotations: requesting(former), ingress: [former], spec });
+    await world.lead();
+    expect(orderOf(world)).toEqual(["old", "new"]);
+    world.change("old", (service) => {
+      service.metadata.annotations = requesting(request);
+      if (former !== SECOND) Object.assign(service.spec, DUAL_STACK);
+    });
+    await world.settle(SETTLED_MS);
+    expect([world.ip("old"), ...orderOf(world)]).toEqual([request, "new", "old"]);
+  });
 });

@@ -3,13 +3,18 @@
  * annotations that Herald reads. Most of an API server's response is something else: managed
  * fields, pod specifications, images of nodes.
  */
-import { ANNOTATIONS_READ, unknownAnnotationKey } from "../config/annotations.ts";
+import {
+  ANNOTATIONS_READ,
+  readServiceAnnotations,
+  unknownAnnotationKey,
+} from "../config/annotations.ts";
 import {
   ADDRESS_ASSIGNED,
   ANNOUNCED,
   hasReplaceableAddresses,
 } from "../config/service-conditions.ts";
 import {
+  type Condition,
   type Container,
   type Endpoint,
   type EndpointSlice,
@@ -37,7 +42,7 @@ export interface CachedService extends CachedObject, Pick<Service, "status"> {
 
 /** A Service in a speaker's cache. Only the API server's Service has `clusterIP`. */
 export interface SpeakerService extends CachedObject, Pick<Service, "status"> {
-  spec: Pick<Spec<Service>, (typeof SPEAKER_FIELDS)[number] | "clusterIP" | "ports">;
+  spec: Pick<Spec<Service>, (typeof SPEAKER_FIELDS)[number] | "clusterIP" | "ports" | "selector">;
 }
 
 /** A Node in an informer's cache. It has only the conditions Ready and NetworkUnavailable. */
@@ -58,7 +63,7 @@ export interface CachedEndpointSlice extends Pick<EndpointSlice, "addressType"> 
   metadata: Pick<ObjectMeta, (typeof IDENTITY)[number] | "labels">;
   /** The endpoints, each with an empty list of `addresses` to save memory. */
   endpoints?: Pick<Endpoint, "addresses" | "nodeName" | "conditions" | "targetRef">[] | null;
-  ports?: { name?: string }[] | null;
+  ports?: { name?: string; protocol?: string }[] | null;
   /** Whether an endpoint is a physical or virtual machine, and not an ordinary pod. */
   hasMachines?: boolean;
 }
@@ -197,7 +202,7 @@ function stripEndpointSlice(object: KubeObject): object {
       const pod = isRolling === true ? { targetRef: { name: endpoint.targetRef?.name } } : {};
       return Object.assign(defined(endpoint, ["nodeName", "conditions"]), NO_ADDRESSES, pod);
     }),
-    ports: (ports ?? []).map((port) => defined(port, ["name"])),
+    ports: (ports ?? []).map((port) => defined(port, ["name", "protocol"])),
     hasMachines: hasMachines === true,
   };
 }
@@ -229,18 +234,25 @@ export function stripServiceForSpeaker({ metadata, spec, status }: Service): Spe
     return { metadata: identityOf(metadata), spec: kept };
   }
   const ingress = status?.loadBalancer?.ingress?.map((entry) => defined(entry, ["ip"])) ?? [];
-  // The conditions stay only while they tell the speaker that the addresses can be replaced.
-  const conditions = hasReplaceableAddresses({ metadata, spec, status: status ?? {} })
-    ? status?.conditions?.filter(({ type }) => type === ADDRESS_ASSIGNED || type === ANNOUNCED)
-    : undefined;
+  // The conditions stay only while they tell the speaker that the addresses can be replaced, or
+  // since when the Service has had an IP that it can share.
+  const needsConditions =
+    hasReplaceableAddresses({ metadata, spec, status: status ?? {} }) ||
+    readServiceAnnotations(metadata).allowSharedIp !== undefined;
+  const conditions = needsConditions ? status?.conditions?.filter(isOwnCondition) : undefined;
   return {
     metadata: stripMetadata(metadata),
     spec: {
       ...defined(spec, SPEAKER_FIELDS),
       ...portsOf(spec),
+      ...(spec.externalTrafficPolicy === "Local" && defined(spec, ["selector"])),
     },
     status: { loadBalancer: { ingress }, ...(conditions !== undefined && { conditions }) },
   };
+}
+
+function isOwnCondition({ type }: Condition): boolean {
+  return type === ADDRESS_ASSIGNED || type === ANNOUNCED;
 }
 
 const LOAD_BALANCER_FIELDS = [
@@ -275,18 +287,18 @@ function stripService(object: KubeObject): object {
 function portsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
   return ports === undefined
     ? {}
-    : { ports: ports.map((port) => defined(port, ["protocol", "port", "targetPort"])) };
+    : { ports: ports.map((port) => defined(port, ["name", "protocol", "port", "targetPort"])) };
 }
 
 /**
- * The protocol and number of each port. A port whose `targetPort` is a name also keeps that and its
- * own name, so that the diagnosis can look for it in the EndpointSlices.
+ * The name, protocol, and number of each port. A `targetPort` stays only if it's a name, which the
+ * pods can lack.
  */
 function namedPortsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
   const strip = (port: ServicePort): ServicePort =>
     typeof port.targetPort === "string"
       ? defined(port, ["protocol", "port", "name", "targetPort"])
-      : defined(port, ["protocol", "port"]);
+      : defined(port, ["protocol", "port", "name"]);
   return ports === undefined ? {} : { ports: ports.map(strip) };
 }
 

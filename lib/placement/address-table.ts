@@ -12,12 +12,8 @@
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
 import { isSameExcept } from "../same-fields.ts";
-import {
-  type Announcement,
-  type Candidate,
-  type ClientSample,
-  joinInterfaces,
-} from "./eligibility.ts";
+import type { ClientSample } from "./client-sample.ts";
+import { type Announcement, type Candidate, joinInterfaces } from "./eligibility.ts";
 import { servingPenaltiesOf } from "./serving-penalty.ts";
 
 /** A VIP, and the nodes that may announce it. */
@@ -193,17 +189,21 @@ export class AddressTable {
 
   /**
    * The sample traffic for an address. Of the Services that this node serves, it's from the one
-   * with the fewest candidates: that Service decides where the VIP moves, so a new leader has to
-   * wait for kube-proxy's rules for it.
+   * with the fewest candidates that have a ready pod: that Service decides where the VIP moves, so
+   * a new leader has to wait for kube-proxy's rules for it.
    */
   #sampleOf(address: string): ClientSample | undefined {
     const all = this.servicesOf(address)
       .flatMap((key) => this.#services.get(key) ?? [])
       .filter(({ sample }) => sample !== undefined)
-      .sort((a, b) => a.candidates.length - b.candidates.length);
+      .sort((a, b) => lastingCountOf(a) - lastingCountOf(b));
     const served = all.find(({ candidates }) => candidates.some(({ node }) => node === this.#node));
     return (served ?? all[0])?.sample;
   }
+}
+
+function lastingCountOf({ candidates }: Announcement): number {
+  return candidates.filter(({ isTerminating }) => isTerminating !== true).length;
 }
 
 function firstAddress(addresses: readonly string[]): string {
@@ -221,14 +221,14 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
     const known = byNode.get(candidate.node);
     byNode.set(candidate.node, known === undefined ? candidate : mergeCandidate(known, candidate));
   }
-  const sharers = announcements.map(({ seniorityKey, candidates }) => ({
-    seniorityKey,
-    nodes: new Set(candidates.map(({ node }) => node)),
-  }));
+  const sharers = announcements.map(({ seniorityKey, candidates }) => {
+    const own = new Map(candidates.map(({ node, servingPenalty }) => [node, servingPenalty]));
+    return { seniorityKey, nodes: own, penalties: own };
+  });
   const penalties = servingPenaltiesOf(byNode.keys(), sharers);
   return [...byNode.values()]
     .sort((a, b) => compareText(a.node, b.node))
-    .map((candidate) => {
+    .map(({ servingPenalty: _ofOneService, ...candidate }) => {
       const servingPenalty = penalties.get(candidate.node) ?? 0;
       return servingPenalty === 0 ? candidate : { ...candidate, servingPenalty };
     });

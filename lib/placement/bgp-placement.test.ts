@@ -3,12 +3,8 @@ import { describe, expect, test } from "vitest";
 import { MAX_AS_PATH_PREPEND } from "../config/bgp/bgp-advertisement.ts";
 import { parseBgp } from "../config/bgp/parse-bgp.ts";
 import { parseConfig } from "../config/parse-config.ts";
-import {
-  announcementsOf,
-  routesTo,
-  type ServiceWithEndpoints,
-  withBackupRoutes,
-} from "./bgp-routes.ts";
+import { withBackupRoutes } from "./backup-routes.ts";
+import { announcementsOf, routesTo, type ServiceWithEndpoints } from "./bgp-routes.ts";
 import { label, node, service } from "./eligibility-fake.ts";
 import { isUsableForBgp, type NodeInfo, type ServiceInfo } from "./eligibility.ts";
 import { servingEndpointsOf } from "./endpoints.ts";
@@ -53,7 +49,9 @@ function routesOf(
     options: { node: from.name, ignoreExcludeLb: false, loadBalancerClass },
   };
   const all = services.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
-  return Object.fromEntries(routesTo("router", withBackupRoutes(all, services, context)));
+  return Object.fromEntries(
+    routesTo("router", withBackupRoutes(all, services, context, new Set())),
+  );
 }
 
 test.each<[string, ServiceWithEndpoints, Partial<NodeInfo>?]>([
@@ -62,16 +60,6 @@ test.each<[string, ServiceWithEndpoints, Partial<NodeInfo>?]>([
   ["the Service has no class", served("1", "a", { loadBalancerClass: undefined })],
   ["the Service has no pods", served("1", "", CLUSTER)],
   ["the pods of a Local Service are elsewhere", served("1", "b")],
-  [
-    "its own pod terminates, and another one is ready",
-    {
-      ...served("1", ""),
-      serving: servingEndpointsOf([
-        { nodeName: "a", ready: false, serving: true },
-        { nodeName: "b" },
-      ]),
-    },
-  ],
   ["the address is in no pool", served("1", "a", { ingress: ["10.9.0.1"] })],
   ["its network is unavailable", served("1", "a"), { networkUnavailable: true }],
   ["it's excluded", served("1", "a"), { labels: { [EXCLUDE_LABEL]: "true" } }],
@@ -149,6 +137,38 @@ test("only the host routes of Local Services have a weight, and the highest one 
   ).toMatchObject({ [HOST]: { pods: 3 }, "10.0.0.0/24": { pods: undefined } });
 });
 
+/** A Service whose pod on "a" is terminating, with ready pods on the nodes in `pods`. */
+function ending(
+  name: string,
+  pods: string,
+  fields: Partial<ServiceInfo> = {},
+): ServiceWithEndpoints {
+  const ready = Array.from(pods, (nodeName) => ({ nodeName }));
+  const serving = servingEndpointsOf([{ nodeName: "a", ready: false, serving: true }, ...ready]);
+  return { ...served(name, "", fields), serving };
+}
+
+test.each([true, false])(
+  "a terminating pod loses even to a node that can't forward (shared: %s)",
+  (sharesAddress) => {
+    const services = [ending("1", "b", { sharesAddress })];
+    const ended = routesOf(node("a"), services)[HOST] ?? expect.unreachable();
+    const ready =
+      routesOf({ ...node("b"), cannotForward: true }, services)[HOST] ?? expect.unreachable();
+    expect(ended.localPref).toBeGreaterThan(0);
+    expect(ended.localPref).toBeLessThan(ready.localPref);
+    expect(ended.asPathPrepend).toBeGreaterThan(ready.asPathPrepend);
+  },
+);
+
+test("an aggregate keeps the default local preference if one of its Services is terminating", () => {
+  const services = [ending("1", "b"), served("2", "a", { ingress: ["10.0.0.18"] })];
+  for (const order of [services, services.toReversed()]) {
+    const route = routesOf(node("a"), order, { aggregationLength: 24 })["10.0.0.0/24"];
+    expect(route).toMatchObject({ localPref: 0, asPathPrepend: 0, isTerminating: undefined });
+  }
+});
+
 describe("on a shared IP", () => {
   const apart = [served("1", "b"), served("2", "a")];
 
@@ -185,6 +205,24 @@ describe("on a shared IP", () => {
       ),
     );
     expect(paths).toEqual([...new Set(paths)].toSorted((x, y) => x - y));
+  });
+
+  test("a terminating pod of one Service makes the route of all a backup", () => {
+    const routes = routesOf(node("a"), [served("1", "b", CLUSTER), ending("2", "b")]);
+    expect(routes[HOST]).toMatchObject({ localPref: 8, isTerminating: true });
+  });
+
+  test("a terminating pod beside the other Services beats a ready one without them", () => {
+    const services = [ending("1", "b"), served("2", "a")];
+    const [a, b] = ["a", "b"].map((name) => routesOf(node(name), services)[HOST]?.localPref);
+    expect([a, b]).toEqual([8, 6]);
+  });
+
+  test("between equal backups, the origin decides against a terminating pod", () => {
+    const services = [ending("1", "bc"), served("2", "c")];
+    const [a, b] = ["a", "b"].map((name) => routesOf(node(name), services)[HOST]);
+    expect(a).toEqual({ ...b, isTerminating: true });
+    expect(b?.isTerminating).toBeUndefined();
   });
 
   test("of a dual-stack Service, only the shared family gets a backup route", () => {

@@ -183,14 +183,14 @@ describe("why a Service is not announced", () => {
 });
 
 describe("who may announce", () => {
-  test("differs from who still serves, while a local pod terminates", () => {
+  test("includes a node whose pod terminates, as long as it serves", () => {
     const endpoints = [
       { nodeName: "node2", ready: true },
       { nodeName: "node1", ready: false, serving: true },
       { nodeName: "node3", ready: false, serving: false },
     ];
     expect(evaluate({ service: service({ localTraffic: true }), endpoints })).toMatchObject({
-      candidates: [{ node: "node2" }],
+      candidates: [{ node: "node1", isTerminating: true }, { node: "node2" }],
     });
   });
 
@@ -216,14 +216,6 @@ describe("who may announce", () => {
       "an endpoint that is not ready but serves while it ends",
       { endpoints: [{ nodeName: "node1", ready: false, serving: true }] },
       ["node1", "node2", "node3"],
-    ],
-    [
-      "a pod that ends doesn't keep its node while another node has a ready one",
-      {
-        service: service({ localTraffic: true }),
-        endpoints: [{ nodeName: "node1", ready: false, serving: true }, ...ready],
-      },
-      ["node2"],
     ],
     [
       "a pod that ends keeps its node while only an unselected node has a ready one",
@@ -343,7 +335,12 @@ describe("who may announce", () => {
       ],
       nodes: [node("node1", { labels }), node("node2")],
     });
-    expect(eligibility).toMatchObject({ candidates: [{ node: "node1", isLastResort: true }] });
+    expect(eligibility).toMatchObject({
+      candidates: [
+        { node: "node1", isLastResort: true },
+        { node: "node2", isTerminating: true },
+      ],
+    });
   });
 
   test("adds up the weights of all advertisements that cover a node", () => {

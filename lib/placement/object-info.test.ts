@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { PREFERRED_NODE } from "../config/annotations.ts";
 import { type EndpointSlice, type Service, SLICE_SERVICE_LABEL } from "../kube/objects.ts";
 import type { ServiceInfo } from "./eligibility.ts";
+import { endpointInfo } from "./endpoints.ts";
 import {
-  endpointInfo,
   isNotReady,
   isSliceOfAny,
   nodeInfo,
@@ -38,14 +38,18 @@ test.each<[string, Partial<Service>, Partial<ServiceInfo>]>([
     { type: "LoadBalancer", loadBalancerClass: "a" },
   ],
   ["its labels", { metadata: { ...metadata, labels: { a: "b" } } }, { labels: { a: "b" } }],
-  ["the policy Local", { spec: { externalTrafficPolicy: "Local" } }, { localTraffic: true }],
+  [
+    "the policy Local",
+    { spec: { externalTrafficPolicy: "Local" } },
+    { localTraffic: true, podsKey: "shop/web" },
+  ],
   ["the policy Cluster", { spec: { externalTrafficPolicy: "Cluster" } }, { localTraffic: false }],
   ["its preferred node", annotated(PREFERRED_NODE, "a"), { preferredNode: "a" }],
   ["its pool", annotated("metallb.io/ip-allocated-from-pool", "p"), { pool: "p" }],
   [
     "its age, if it shares",
     annotated("metallb.io/allow-shared-ip", ""),
-    { sharesAddress: true, seniorityKey: "2026-01-01T00:00:00Z shop/web" },
+    { sharesAddress: true, seniorityKey: "2026-01-01T00:00:00Z 2026-01-01T00:00:00Z shop/web" },
   ],
   [
     "its addresses",

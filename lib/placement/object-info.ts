@@ -1,11 +1,12 @@
 /** Reads the few fields of Kubernetes objects that decide which node announces a Service. */
+import { compareText } from "../compare-text.ts";
 import {
   allocatedFromPoolOf,
   disablesConnectionTest,
   PREFERRED_NODE,
   readServiceAnnotations,
 } from "../config/annotations.ts";
-import { hasReplaceableAddresses } from "../config/service-conditions.ts";
+import { assignedAt, hasReplaceableAddresses } from "../config/service-conditions.ts";
 import {
   type EndpointSlice,
   keyOf,
@@ -16,22 +17,23 @@ import {
   SLICE_SERVICE_LABEL,
 } from "../kube/objects.ts";
 import { nonEmpty } from "../non-empty.ts";
-import type { ClientSample, NodeInfo, ServiceInfo } from "./eligibility.ts";
-import type { EndpointInfo } from "./endpoints.ts";
+import { type ClientSample, sampleOn } from "./client-sample.ts";
+import type { NodeInfo, ServiceInfo } from "./eligibility.ts";
 
 /** The fields of a Service that placement depends on. */
 export function serviceInfo(service: Service): ServiceInfo {
   const key = keyOf(service);
   const sharesAddress = readServiceAnnotations(service.metadata).allowSharedIp !== undefined;
-  const { creationTimestamp = "" } = service.metadata;
+  const localTraffic = service.spec.externalTrafficPolicy === "Local";
   return {
     key,
     type: service.spec.type ?? "ClusterIP",
     loadBalancerClass: service.spec.loadBalancerClass,
     labels: service.metadata.labels ?? {},
-    localTraffic: service.spec.externalTrafficPolicy === "Local",
+    localTraffic,
+    ...(localTraffic && { podsKey: podsKeyOf(service) }),
     sharesAddress,
-    ...(sharesAddress && { seniorityKey: `${creationTimestamp} ${key}` }),
+    ...(sharesAddress && { seniorityKey: seniorityKeyOf(service) }),
     pool: allocatedFromPoolOf(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
     ...(disablesConnectionTest(service.metadata) && { disablesConnectionTest: true }),
@@ -39,6 +41,19 @@ export function serviceInfo(service: Service): ServiceInfo {
     sample: sampleOf(service.spec),
     ...(hasReplaceableAddresses(service) && { isReplaceable: true }),
   };
+}
+
+function seniorityKeyOf(service: Service): string {
+  const { creationTimestamp = "" } = service.metadata;
+  return `${assignedAt(service) ?? creationTimestamp} ${creationTimestamp} ${keyOf(service)}`;
+}
+
+function podsKeyOf(service: Service): string {
+  const selector = Object.entries(service.spec.selector ?? {});
+  // Without a selector, each Service has endpoints of its own.
+  if (selector.length === 0) return keyOf(service);
+  const sorted = selector.sort(([a], [b]) => compareText(a, b));
+  return JSON.stringify([service.metadata.namespace, sorted]);
 }
 
 function sampleOf({
@@ -50,11 +65,7 @@ function sampleOf({
   const clients = loadBalancerSourceRanges
     .map((range) => range.trim().split("/", 1).join())
     .filter((first) => first !== "0.0.0.0" && first !== "::");
-  const samples = ports.flatMap(({ protocol = "TCP", port }) =>
-    protocol === "SCTP" ? [] : [{ protocol, port, clients }],
-  );
-  // Only a TCP connection shows whether clients reach the Service.
-  return samples.find(({ protocol }) => protocol === "TCP") ?? samples[0];
+  return sampleOn(ports, clients);
 }
 
 /** The ports that a connection test covers. */
@@ -79,17 +90,6 @@ export function isNotReady({ status }: Node | Pod): boolean {
   return (status?.conditions ?? []).some(
     (condition) => condition.type === "Ready" && condition.status !== "True",
   );
-}
-
-/** The endpoints of a slice, without their addresses. */
-export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
-  return (slice.endpoints ?? []).map(({ nodeName, conditions, targetRef }) => ({
-    nodeName,
-    ready: conditions?.ready,
-    serving: conditions?.serving,
-    terminating: conditions?.terminating,
-    replicaSet: targetRef?.name?.replace(/-[^-]*$/, ""),
-  }));
 }
 
 /** "namespace/name" of the slice's Service. Undefined if the slice has no such label. */

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { servingEndpointsOf } from "./endpoints.ts";
-import { endpointInfo } from "./object-info.ts";
+import { endpointInfo, servingEndpointsOf } from "./endpoints.ts";
 import { comparePriorities, type Priority } from "./order.ts";
 
 const PLAIN = { interfaceScore: 1, score: 0, isReady: true, isLeader: false };
@@ -36,6 +35,21 @@ test.each<[string, Partial<Priority>, Partial<Priority>]>([
     "a lower shared IP penalty beats readiness",
     { servingPenalty: 2 },
     { servingPenalty: 1, isReady: false },
+  ],
+  [
+    "a terminating pod in the VIP's subnet beats a ready one outside",
+    {},
+    { interfaceScore: 2, isTerminating: true },
+  ],
+  [
+    "terminating pods of all Services beat ready ones of some",
+    { servingPenalty: 1 },
+    { isTerminating: true },
+  ],
+  [
+    "a ready pod on a NotReady node beats a terminating one",
+    { isTerminating: true },
+    { isReady: false },
   ],
   ["a better interface beats readiness", {}, { interfaceScore: 2, isReady: false }],
   ["a last resort beats a NotReady worker", { isReady: false }, { isLastResort: true }],

@@ -45,6 +45,7 @@ export function compareSuitability(a: Priority, b: Priority): number {
   return (
     b.interfaceScore - a.interfaceScore ||
     (a.servingPenalty ?? 0) - (b.servingPenalty ?? 0) ||
+    trueLast(a.isTerminating, b.isTerminating) ||
     trueFirst(a.isReady, b.isReady) ||
     trueLast(a.isLastResort, b.isLastResort) ||
     trueLast(a.isCordoned, b.isCordoned)

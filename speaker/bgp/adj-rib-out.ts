@@ -55,7 +55,8 @@ export class AdjRibOut {
 }
 
 /** A key for the route's path attributes. Routes with the same key can share an UPDATE. */
-function attributesOf({ family, localPref, asPathPrepend, pods = 0, communities }: Route): string {
+function attributesOf(route: Route): string {
+  const { family, localPref, asPathPrepend, pods = 0, isTerminating = false, communities } = route;
   const communityList = communities.map(formatCommunity).join(" ");
-  return `${family} ${localPref} ${asPathPrepend} ${pods} ${communityList}`;
+  return `${family} ${localPref} ${asPathPrepend} ${pods} ${isTerminating} ${communityList}`;
 }

@@ -93,6 +93,13 @@ describe("a BGP session", () => {
     expect(external).not.toContain("400504");
   });
 
+  test("sends a route again with the origin INCOMPLETE when its pods terminate", () => {
+    const fixture = new SessionWithRouter({}, [route("192.0.2.1/32")]);
+    expect(hex(fixture.establish())[0]).toContain("40010100");
+    const routes = routesOf([route("192.0.2.1/32", { isTerminating: true })]);
+    expect(hex(fixture.handle({ kind: "routes", routes }).messages)[0]).toContain("40010102");
+  });
+
   test("sends communities, and large ones", () => {
     const [update = ""] = hex(
       new SessionWithRouter({}, [

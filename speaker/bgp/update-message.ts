@@ -6,7 +6,7 @@
 
 import type { BgpCommunity } from "../../lib/config/bgp/community.ts";
 import { ipAddressToBytes, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
-import type { Prefix, Route } from "../../lib/placement/route.ts";
+import { DEFAULT_LOCAL_PREF, type Prefix, type Route } from "../../lib/placement/route.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import { MAX_BODY_LENGTH } from "./message-stream.ts";
 import { AFI, AS_TRANS, MAX_TWO_OCTET_ASN, SAFI_UNICAST } from "./open-message.ts";
@@ -55,6 +55,7 @@ const OPTIONAL_TRANSITIVE = 0xc0;
 const EXTENDED_LENGTH = 0x10;
 const MAX_SHORT_LENGTH = 0xff;
 const ORIGIN_IGP = 0;
+const ORIGIN_INCOMPLETE = 2;
 const AS_SEQUENCE = 2;
 /**
  * Type and subtype of the two forms of the link bandwidth community. FRR 10.3 reads only the
@@ -63,8 +64,6 @@ const AS_SEQUENCE = 2;
 const LINK_BANDWIDTH = { transitive: 0x0004, nonTransitive: 0x4004 } as const;
 /** The link bandwidth that is announced for each pod: 1 Gbit/s, in bytes per second. */
 const BYTES_PER_POD = 125_000_000;
-/** The LOCAL_PREF that routers assume for a route without one. Sent if the user sets none. */
-const DEFAULT_LOCAL_PREF = 100;
 
 /** The UPDATE bodies that announce these routes, which share their family and attributes. */
 export function encodeAnnouncements(
@@ -119,14 +118,15 @@ export function encodeEndOfRib(family: IpFamily): Uint8Array {
 }
 
 function encodeCommonAttributes(
-  { localPref, asPathPrepend, communities, pods }: Route,
+  { localPref, asPathPrepend, communities, pods, isTerminating }: Route,
   { asn, isInternal, fourOctetAsn }: UpdateContext,
 ): Uint8Array {
   // Only eBGP peers get our ASN in the path, because an iBGP peer would take it for a loop. RFC
   // 4271 section 5.1.2.
   const path = isInternal ? [] : Array.from({ length: 1 + asPathPrepend }, () => asn);
+  const origin = isTerminating === true ? ORIGIN_INCOMPLETE : ORIGIN_IGP;
   const attributes = [
-    attribute(WELL_KNOWN, Attribute.origin, Uint8Array.of(ORIGIN_IGP)),
+    attribute(WELL_KNOWN, Attribute.origin, Uint8Array.of(origin)),
     attribute(WELL_KNOWN, Attribute.asPath, encodeAsPath(path, fourOctetAsn)),
   ];
   if (isInternal) {

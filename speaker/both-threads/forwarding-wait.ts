@@ -10,7 +10,7 @@
  */
 
 import { familyOf } from "../../lib/net/ip-address.ts";
-import type { ClientSample } from "../../lib/placement/eligibility.ts";
+import type { ClientSample } from "../../lib/placement/client-sample.ts";
 import { HANDOVER_MS } from "../election/timing.ts";
 import type { ClientConnection } from "../linux/probes/forwarding-probe.ts";
 import { type Instant, isDue } from "../state-machine/machine.ts";

@@ -345,6 +345,7 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
         isLastResort: random.next() < 0.2,
         isCordoned: random.next() < 0.2,
         isOutdated: random.next() < 0.2,
+        isTerminating: random.next() < 0.3,
         interfaces: random.next() < 0.3 ? [`eth${interfaceTo(group)}`] : undefined,
       }));
     cluster.at(at, (now) => {

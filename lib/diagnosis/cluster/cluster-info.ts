@@ -3,7 +3,7 @@
 import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
 import type { Config } from "../../config/config.ts";
 import { type CustomResource, keyOf, type Service } from "../../kube/objects.ts";
-import { localSharersByIp } from "../../placement/bgp-routes.ts";
+import { localSharersByIp } from "../../placement/backup-routes.ts";
 import {
   AdvertisementCoverage,
   type NodeInfo,

@@ -30,6 +30,29 @@ describe("a planned move", () => {
     });
   });
 
+  test.each([
+    ["are terminating", { ready: false, serving: true, terminating: true }, ["http", "dns"]],
+    ["lack a port or an IP family that those on another node have", {}, ["http"]],
+  ])("is refused to a node whose pods %s", (why, conditions, names) => {
+    const ports = [
+      { name: "http", port: 80 },
+      { name: "dns", port: 53 },
+    ];
+    const services = [service("web", "10.0.0.1", { externalTrafficPolicy: "Local", ports })];
+    const endpointSlices = [
+      { ...endpoints("web", "node1"), ports },
+      {
+        ...endpoints("web"),
+        ports: names.map((name) => ({ name })),
+        endpoints: [{ addresses: [], nodeName: "node2", conditions }],
+      },
+    ];
+    expect(plan("node2", { services, endpointSlices })).toEqual({
+      kind: "refused",
+      message: `node2 can't announce 10.0.0.1: the pods on node2 ${why}.`,
+    });
+  });
+
   test("is refused to a NotReady node, even if its speaker runs", () => {
     const nodes = [node("node1"), node("node2", {}, { Ready: "False" }), node("node3")];
     expect(plan("node2", { nodes })).toEqual({

@@ -2,6 +2,7 @@
  * Predicts what happens to the addresses when you drain a node and then stop it. A drain removes
  * the pods of applications, but not the speaker. So most addresses move only when the node stops.
  */
+import { servesWorse } from "../../placement/eligibility.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { type ClusterView, type ServiceEntry, viewOf } from "../view/cluster-view.ts";
 import { electedNode } from "./leader-prediction.ts";
@@ -52,7 +53,7 @@ export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[]
     const before = now.table.row(group)?.candidates.find((candidate) => candidate.node === to);
     const isSuccessorWorse =
       successor === undefined ||
-      before?.servingPenalty !== undefined ||
+      (before !== undefined && servesWorse(before)) ||
       successor.isCordoned === true ||
       (successor.isLastResort === true && own?.isLastResort !== true);
     const atCordon = connectionDraining && !isSuccessorWorse;

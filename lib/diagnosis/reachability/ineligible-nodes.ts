@@ -10,7 +10,7 @@ import {
   type NodeInfo,
   type ServiceInfo,
 } from "../../placement/eligibility.ts";
-import type { ServingEndpoints } from "../../placement/endpoints.ts";
+import { servesOn, type ServingEndpoints } from "../../placement/endpoints.ts";
 import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
 
@@ -46,7 +46,7 @@ export function ineligibleReasonOf(
   const needsBgp = layer2.length === 0 || (bgp.some(selectsNode) && !layer2.some(selectsNode));
   if (needsBgp && !isUsableForBgp(node, settings)) return "excluded";
   if (![...layer2, ...bgp].some(selectsNode)) return "notSelected";
-  return service.localTraffic && !serving.nodes.has(node.name) ? "noLocalEndpoint" : undefined;
+  return service.localTraffic && !servesOn(node.name, serving) ? "noLocalEndpoint" : undefined;
 }
 
 /**

@@ -3,6 +3,7 @@
  * different nodes, the IP's traffic can go to a node that has no pod of one of the Services.
  */
 
+import { servesOn } from "../../placement/endpoints.ts";
 import { servingPenaltiesOf } from "../../placement/serving-penalty.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { listOf } from "../wording.ts";
@@ -25,8 +26,7 @@ export function explainSharedAddress(
       { ip, nodes: preferredByRouters(ip, cluster) },
     ])
     .filter(({ nodes }) => nodes.length > 0);
-  const hasPod = (node: string): boolean =>
-    serving.nodes.has(node) || serving.terminating.has(node);
+  const hasPod = (node: string): boolean => servesOn(node, serving);
   const failing = paths.filter(({ nodes }) => !nodes.some(hasPod));
   const [first] = failing;
   if (first === undefined) return undefined;

@@ -3,8 +3,8 @@
  * shows them as advice, not as problems.
  */
 import { compareText } from "../../compare-text.ts";
-import { servingEndpointsOf } from "../../placement/endpoints.ts";
-import { endpointInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
+import { endpointInfo, servingEndpointsOf } from "../../placement/endpoints.ts";
+import { serviceKeyOfSlice } from "../../placement/object-info.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A Service of any type whose ready pods are all on one node. */

@@ -72,6 +72,11 @@ export class VipCandidates {
     return this.#priorityOf(this.#node, "leader") !== undefined;
   }
 
+  /** Whether this node has only terminating pods, while another candidate has a ready one. */
+  get isTerminating(): boolean {
+    return this.#vip.candidateOf(this.#node)?.isTerminating === true;
+  }
+
   /**
    * Whether the node may lead the VIP: the configuration allows it, it has a usable interface, and
    * its speaker isn't shutting down.

@@ -19,6 +19,7 @@ const HEALTHY: View = {
   hasQuorum: true,
   isEligible: true,
   isAllowed: true,
+  isTerminating: false,
   isDetached: false,
   isRecovering: false,
   wasWithdrawn: false,
@@ -266,11 +267,21 @@ describe("a leader", () => {
     expect(evaluate(later, view).state.kind).toBe("leader");
   });
 
-  test("12. keeps a VIP that was just handed over, unless it isn't eligible", () => {
+  test("12. keeps a VIP that was just handed over, unless it can't serve it", () => {
     const state = { ...leader, staysUntil: 2_500 };
     expect(deadlineOf(evaluate(state, { successor }).state)).toBe(2_500);
     expect(evaluate(state, { successor, isEligible: false }).state.kind).toBe("releasing");
+    expect(evaluate(state, { successor, isTerminating: true }).state.kind).toBe("releasing");
     expect(evaluate(state, { successor }, 2_500).state.kind).toBe("releasing");
+  });
+
+  test("12. passes on a VIP that it got while terminating, but not back at once", () => {
+    const view = { isTerminating: true, isSuccessor: true, otherLeader };
+    const { state } = evaluate(BACKUP, view);
+    const to = (node: string): Partial<View> => ({ isTerminating: true, successor: () => node });
+    expect(evaluate(state, to("c")).state.kind).toBe("releasing");
+    expect(evaluate(state, to(otherLeader.node)).state.kind).toBe("leader");
+    expect(evaluate(state, to(otherLeader.node), 4_000).state.kind).toBe("releasing");
   });
 
   test("13. steps down if no node is eligible", () => {

@@ -1,5 +1,10 @@
 /** Watches the BGP resources, and parses them for a node. */
-import { type BgpConfig, parseBgp, resourcesForNode } from "../../../lib/config/bgp/parse-bgp.ts";
+import {
+  type BgpConfig,
+  type BgpResources,
+  parseBgp,
+  resourcesForNode,
+} from "../../../lib/config/bgp/parse-bgp.ts";
 import type { Labels, ParseResult } from "../../../lib/config/config.ts";
 import type { KubeDependencies } from "../../../lib/kube/dependencies.ts";
 import { Informer } from "../../../lib/kube/informer.ts";
@@ -26,6 +31,7 @@ export class BgpResourceCache {
   readonly #advertisements: Informer<CustomResource>;
   readonly #communities: Informer<CustomResource>;
   readonly #bfdProfiles: Informer<CustomResource>;
+  #ofAllNodes: BgpConfig | undefined;
 
   constructor({ client, clock, random, log, namespace, pools, onChange }: BgpResourceCacheOptions) {
     const informerFor = (type: ResourceType<CustomResource>): Informer<CustomResource> =>
@@ -53,19 +59,17 @@ export class BgpResourceCache {
    *
    * @param previous the configuration in use, whose objects win conflicts
    */
-  configFor(
-    labels: Labels,
-    previous: BgpConfig | undefined,
-    peers = this.#peers.list(),
-  ): ParseResult<BgpConfig> {
-    const resources = {
-      peers,
-      advertisements: this.#advertisements.list(),
-      communities: this.#communities.list(),
-      bfdProfiles: this.#bfdProfiles.list(),
-      pools: this.#pools.list(),
-    };
-    return parseBgp(resourcesForNode(resources, labels), [labels], previous);
+  configFor(labels: Labels, previous: BgpConfig | undefined): ParseResult<BgpConfig> {
+    return parseBgp(resourcesForNode(this.#resources(), labels), [labels], previous);
+  }
+
+  /**
+   * The peers and advertisements that any node may use: also those that conflict on some node, and
+   * the last valid version of those with an error.
+   */
+  configOfAllNodes(): BgpConfig {
+    this.#ofAllNodes = parseBgp(this.#resources(), [], this.#ofAllNodes).config;
+    return this.#ofAllNodes;
   }
 
   /** The BGPPeers that select a node with these labels. */
@@ -78,6 +82,16 @@ export class BgpResourceCache {
     const all = { peers: this.#peers.list(), advertisements: this.#advertisements.list() };
     const { peers = [], advertisements = [] } = resourcesForNode(all, labels);
     return peers.length > 0 && advertisements.length > 0;
+  }
+
+  #resources(): BgpResources {
+    return {
+      peers: this.#peers.list(),
+      advertisements: this.#advertisements.list(),
+      communities: this.#communities.list(),
+      bfdProfiles: this.#bfdProfiles.list(),
+      pools: this.#pools.list(),
+    };
   }
 
   #informers(): readonly Informer<CustomResource>[] {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
+import { type BgpConfig, parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
+import type { OtherNodes } from "../../../lib/placement/aggregates.ts";
 import { routesTo, type ServiceWithEndpoints } from "../../../lib/placement/bgp-routes.ts";
 import type { Route } from "../../../lib/placement/route.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
@@ -9,6 +10,10 @@ import { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
 import { RouteTiming } from "./route-timing.ts";
 
 const pools = [{ metadata: { name: "pool" }, spec: { addresses: ["10.0.0.0/24"] } }];
+const peers = [
+  { metadata: { name: "router" }, spec: { myASN: 1, peerASN: 2, peerAddress: "192.0.2.1" } },
+];
+const NODE2 = { name: "node2", labels: {}, networkUnavailable: false };
 
 /** The speaker of node1, with one BGPAdvertisement. */
 class Speaker {
@@ -17,25 +22,26 @@ class Speaker {
   readonly missingRules = new Set<number>();
   changes = 0;
   cannotForward = false;
-  readonly #advertisement: object;
+  readonly #bgp: BgpConfig;
   readonly #timing: RouteTiming;
 
   constructor(advertisement: object = {}) {
-    this.#advertisement = advertisement;
+    const advertisements = [{ metadata: { name: "all" }, spec: advertisement }];
+    this.#bgp = parseBgp({ pools, peers, advertisements }, "any").config;
     const forwarding = new ForwardingWait({
       isForwarded: ({ port }) => !this.missingRules.has(port),
     });
     forwarding.apiService = { address: "10.96.0.1", port: 6443 };
     const onChange = (): void => void (this.changes += 1);
-    const options = { forwarding, onChange, mayAdvertise: () => true };
+    const otherNodes = (): OtherNodes => ({ nodes: [NODE2], bgp: this.#bgp });
+    const options = { forwarding, onChange, otherNodes };
     this.#timing = new RouteTiming({ clock: this.clock, log: silentLogger, ...options });
   }
 
   routes(...services: ServiceWithEndpoints[]): Route[] {
-    const advertisements = [{ metadata: { name: "all" }, spec: this.#advertisement }];
     const announcements = this.#timing.choose(services, {
       config: parseConfig({ pools, l2Advertisements: [] }).config,
-      bgp: parseBgp({ pools, advertisements }, "any").config,
+      bgp: this.#bgp,
       cannotForward: this.cannotForward,
       node: { name: "node1", labels: {}, networkUnavailable: false },
       options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },

@@ -1,11 +1,10 @@
 /** The plan of a BGP session: where it connects to, its settings, and its routes. */
 import { createHash } from "node:crypto";
-import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
+import { type BgpPeer, familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
 import { formatIpAddress, type IpAddress } from "../../../lib/net/ip-address.ts";
 import type { Routes } from "../../../lib/placement/route.ts";
 import type { SessionSettings } from "../../bgp/settings.ts";
 import type { SessionPlan } from "./bgp-sessions.ts";
-import { familiesOf } from "./session-state.ts";
 
 type Identifiers = Pick<SessionSettings, "identifier" | "spareIdentifier">;
 

@@ -1,6 +1,6 @@
 /** The content of a BGPSessionState (crds/bgpsessionstate.yaml). */
-import { type BgpPeer, describePeer } from "../../../lib/config/bgp/bgp-peer.ts";
-import { formatIpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
+import { type BgpPeer, describePeer, familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
+import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 import type { SessionReason } from "../../../lib/status/session-reason.ts";
 import { ROUTER_ID_ADVICE } from "../../bgp/notification-message.ts";
 import type { BfdStatus } from "./bfd-peers.ts";
@@ -15,13 +15,6 @@ export interface SessionFacts {
   readonly status: PeerStatus | undefined;
   /** The Node's InternalIPs. */
   readonly nodeAddresses: readonly string[];
-}
-
-/** The families of the routes that the BGPPeer is configured to get. */
-export function familiesOf({ endpoint, dualStackAddressFamily }: BgpPeer): IpFamily[] {
-  return endpoint.kind === "interface" || dualStackAddressFamily
-    ? ["IPv4", "IPv6"]
-    : [endpoint.address.family];
 }
 
 /**

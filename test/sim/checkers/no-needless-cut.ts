@@ -155,7 +155,7 @@ function wasOutOfReach(cut: Cut, observer: NodeId): boolean {
   });
 }
 
-/** Another node has had a higher priority by keys 1 to 6 for the stated delay. */
+/** Another node has had a higher priority by keys 1 to 7 for the stated delay. */
 function isOutranked(cut: Cut): boolean {
   return cut.history.present.nodes.some(({ id }) => {
     return [byConfiguration, byInterfaces, byReadiness].some(

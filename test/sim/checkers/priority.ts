@@ -51,21 +51,22 @@ export function interfaceKey(
 }
 
 /**
- * Compares a node with the leader by the keys that come from the configuration, which are 2, 4, 5,
- * and 6. Positive if the node has the higher priority, and 0 unless both are candidates.
+ * Compares a node with the leader by the keys that come from the configuration, which are 2, 3, 5,
+ * 6, and 7. Positive if the node has the higher priority, and 0 unless both are candidates.
  */
 export function compareConfiguration(row: AddressRow, id: NodeId, leader: NodeId): number {
   const [keys, leaderKeys] = [id, leader].map((each) => {
     const candidate = row.candidates.find(({ node }) => node === nodeName(each));
     if (candidate === undefined) return undefined;
-    const { isLastResort, isCordoned, score, servingPenalty = 0 } = candidate;
-    return [-servingPenalty, Number(!isLastResort), Number(!isCordoned), score];
+    const { isTerminating, isLastResort, isCordoned, score, servingPenalty = 0 } = candidate;
+    const flags = [isTerminating, isLastResort, isCordoned].map((flag) => Number(!flag));
+    return [-servingPenalty, ...flags, score];
   });
   if (keys === undefined || leaderKeys === undefined) return 0;
   return keys.map((key, index) => key - (leaderKeys[index] ?? 0)).find(Boolean) ?? 0;
 }
 
-/** Whether the node comes before the leader by MetalLB's hash, which is key 9. */
+/** Whether the node comes before the leader by MetalLB's hash, which is key 10. */
 export function ranksBefore(
   { group, candidates }: AddressRow,
   id: NodeId,
@@ -128,10 +129,12 @@ function mustPreempt(cluster: ClusterState, row: AddressRow, id: NodeId, leader:
     const isLeaderStale = !leading.isReady && leading.hasStaleRules;
     if (!node.isReady || (isLeaderStale && node.hasStaleRules)) return false;
     const byRank = failback === "rank" && ranksBefore(row, id, leader);
-    const isSameShare = row.candidates.every(({ servingPenalty = 0 }) => servingPenalty === 0);
+    const servesAlike = row.candidates.every(
+      ({ servingPenalty = 0, isTerminating }) => servingPenalty === 0 && isTerminating !== true,
+    );
     const difference =
       interfaceKey(present, id, row) - interfaceKey(present, leader, row) ||
-      Number(isLeaderStale && isSameShare) ||
+      Number(isLeaderStale && servesAlike) ||
       compareConfiguration(row, id, leader) ||
       Number(byRank);
     return difference > 0;
