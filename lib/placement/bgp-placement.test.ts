@@ -161,7 +161,7 @@ test.each([true, false])(
   },
 );
 
-test("an aggregate keeps the default local preference if one of its Services is terminating", () => {
+test("an aggregate keeps the default local preference if one Service's pods terminate", () => {
   const services = [ending("1", "b"), served("2", "a", { ingress: ["10.0.0.18"] })];
   for (const order of [services, services.toReversed()]) {
     const route = routesOf(node("a"), order, { aggregationLength: 24 })["10.0.0.0/24"];
