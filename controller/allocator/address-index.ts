@@ -1,5 +1,5 @@
 /** A two-way index between IP addresses and the Services or Nodes with them. */
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
 
 /**
  * The addresses of each user, and the users of each address. A user is a Service
@@ -7,18 +7,20 @@ import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/i
  */
 export class AddressIndex {
   readonly #byUser = new Map<string, readonly IpAddress[]>();
-  readonly #byAddress = new Map<string, Set<string>>();
+  readonly #byAddress = new Map<string, { address: IpAddress; users: Set<string> }>();
 
   /** Replaces the addresses of a user, and returns the former ones. */
   replace(user: string, addresses: readonly IpAddress[]): readonly IpAddress[] {
     const former = this.addressesOf(user);
     for (const text of former.map(formatIpAddress)) {
-      const users = this.#byAddress.get(text);
+      const users = this.#byAddress.get(text)?.users;
       users?.delete(user);
       if (users?.size === 0) this.#byAddress.delete(text);
     }
-    for (const text of addresses.map(formatIpAddress)) {
-      this.#byAddress.set(text, (this.#byAddress.get(text) ?? new Set<string>()).add(user));
+    for (const address of addresses) {
+      const text = formatIpAddress(address);
+      const users = this.#byAddress.get(text)?.users ?? new Set<string>();
+      this.#byAddress.set(text, { address, users: users.add(user) });
     }
     if (addresses.length > 0) this.#byUser.set(user, addresses);
     else this.#byUser.delete(user);
@@ -30,7 +32,7 @@ export class AddressIndex {
   }
 
   usersOf(address: IpAddress): IteratorObject<string> {
-    return (this.#byAddress.get(formatIpAddress(address)) ?? []).values();
+    return (this.#byAddress.get(formatIpAddress(address))?.users ?? []).values();
   }
 
   has(address: IpAddress): boolean {
@@ -39,6 +41,6 @@ export class AddressIndex {
 
   /** All addresses that have at least one user. */
   list(): IteratorObject<IpAddress> {
-    return this.#byAddress.keys().map(parseIpAddress);
+    return this.#byAddress.values().map(({ address }) => address);
   }
 }

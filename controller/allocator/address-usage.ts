@@ -49,19 +49,19 @@ export class AddressUsage {
 
   /**
    * Why the Service can't share the address with the Services on it, or undefined if it can. The
-   * mode is "join" for a Service that wants the address, and "stay" for one that has it already. A
-   * Service that is still releasing the address blocks only "join".
+   * mode is "join" for a Service that wants the address, "return" for one that has lost it, and
+   * "stay" for one that has it. A Service that is still releasing the address doesn't block "stay".
    */
   conflict(
     address: IpAddress,
     service: string,
     sharing: SharingConfig | undefined,
-    mode: "join" | "stay",
+    mode: "join" | "return" | "stay",
   ): SharingConflict | undefined {
     const services = this.on(address);
-    if (mode === "join" && services.hasOtherReleasing(service)) return { kind: "exclusive" };
+    if (mode !== "stay" && services.hasOtherReleasing(service)) return { kind: "exclusive" };
     const conflict = services.conflict(service, sharing);
-    if (conflict !== undefined || mode === "stay" || services.isAllocatedTo(service)) {
+    if (conflict !== undefined || mode !== "join" || services.isAllocatedTo(service)) {
       return conflict;
     }
     // Automatic assignment never puts Services whose traffic goes to different nodes on one

@@ -65,10 +65,30 @@ export interface Allocation {
   readonly sharing: SharingConfig | undefined;
 }
 
+/**
+ * The addresses that a Service had before a change of a pool or a namespace took at least one of
+ * them. It gets them back once it may have them again.
+ */
+export interface FormerAddresses {
+  /** One or two addresses. The Service may still have one of two. */
+  readonly addresses: readonly IpAddress[];
+  /** The pool that they came from. */
+  readonly pool: string;
+  /** The digest of what the Service requested then. It gets nothing back once that has changed. */
+  readonly request: string | undefined;
+  /**
+   * When the Service's replacement becomes final, in milliseconds since 1970. Undefined while it
+   * has no replacement.
+   */
+  readonly until?: number | undefined;
+}
+
 /** The new allocation of a Service. If `allocation` is undefined, the Service gets no address. */
 export interface AllocationChange {
   readonly service: string;
   readonly allocation?: Allocation | undefined;
+  /** The addresses that the Service is to get back. If undefined, there are none from now on. */
+  readonly former?: FormerAddresses | undefined;
   /** If two Services swap their addresses, the change of the other one. Both apply together. */
   readonly partner?: AllocationChange;
 }
@@ -93,6 +113,9 @@ export interface Decision extends AllocationChange {
    */
   readonly hasCrossNamespaceConflict?: boolean;
 }
+
+/** What a request leads to: the part of a decision that depends on the pools. */
+export type Outcome = Omit<Decision, "service" | "hasCrossNamespaceConflict">;
 
 /** The addresses that appear in a Service or Node, whether or not they are allocated to it. */
 export interface ObservedAddresses {

@@ -3,7 +3,7 @@ import type { Pool } from "../../lib/config/config.ts";
 import { compareIpAddresses, type IpAddress } from "../../lib/net/ip-address.ts";
 import { AddressIndex } from "./address-index.ts";
 import { AddressUsage } from "./address-usage.ts";
-import type { Allocation } from "./allocation.ts";
+import type { Allocation, FormerAddresses } from "./allocation.ts";
 import { AvoidedAddresses } from "./avoided.ts";
 import type { PoolRange } from "./pool-range.ts";
 import { PoolSet } from "./pool-set.ts";
@@ -23,6 +23,10 @@ export class AllocatorState {
   readonly requested = new AddressIndex();
   /** The addresses of Nodes, of `spec.externalIPs`, and of the Services of other load balancers. */
   readonly usedElsewhere = new AddressIndex();
+  /** By Service: the addresses that it gets back once it may have them again. */
+  readonly former = new Map<string, FormerAddresses>();
+  /** Those of the `former` addresses that their Services don't have now. */
+  readonly lost = new AddressIndex();
   readonly avoided = new AvoidedAddresses();
 
   constructor(onChange: (address: IpAddress) => void) {
@@ -45,14 +49,25 @@ export class AllocatorState {
   }
 
   /**
-   * The lowest address that no other Service uses or requests, from the first range that has one.
-   * If there is none, the result is an address that another Service only requests, and as a last
-   * resort one in `usedElsewhere`. An address with an ARP or NDP conflict is never returned.
+   * How much harm it does if automatic assignment gives these addresses to the Service: 2 if one is
+   * used elsewhere, 1 if another Service is to get one back, and otherwise 0.
+   */
+  harmOf(addresses: readonly IpAddress[], service: string): number {
+    if (addresses.some((address) => this.otherUserOf(address, service) !== undefined)) return 2;
+    return addresses.some((address) => this.lost.has(address)) ? 1 : 0;
+  }
+
+  /**
+   * The lowest address that no other Service uses or wants, from the first range that has one. If
+   * there is none, the result is an address that another Service only requests, then one that a
+   * Service is to get back, and as a last resort one in `usedElsewhere`. An address with an ARP or
+   * NDP conflict is never returned.
    */
   firstFree(ranges: readonly PoolRange[], service: string): IpAddress | undefined {
-    const { usage, requested, usedElsewhere, avoided } = this;
+    const { usage, requested, lost, usedElsewhere, avoided } = this;
     const isTaken = (address: IpAddress): boolean => usage.isInUse(address) || avoided.has(address);
-    const isWanted = (address: IpAddress): boolean => isTaken(address) || requested.has(address);
+    const isWanted = (address: IpAddress): boolean =>
+      isTaken(address) || requested.has(address) || lost.has(address);
     // The Service's own external IPs are as good for it as any other address.
     const own = usedElsewhere
       .addressesOf(service)
@@ -65,7 +80,10 @@ export class AllocatorState {
     const isFree = (address: IpAddress): boolean =>
       ranges.some((range) => range.owns(address)) && !isTaken(address);
     return (
-      requested.list().find((address) => isFree(address) && !usedElsewhere.has(address)) ??
+      requested
+        .list()
+        .find((address) => isFree(address) && this.harmOf([address], service) === 0) ??
+      lost.list().find((address) => isFree(address) && this.harmOf([address], service) === 1) ??
       usedElsewhere.list().find(isFree)
     );
   }

@@ -279,6 +279,8 @@ describe("wide ranges", () => {
 /** A reference model with the allocator's rules in the simplest form: it tries every IP. */
 class Model {
   allocated = new Map<string, string>();
+  /** The address that each Service has lost with its pool, and gets back. */
+  former = new Map<string, string>();
   pools: { name: string; addresses: string[] }[];
 
   constructor(pools: { name: string; addresses: string[] }[]) {
@@ -302,27 +304,44 @@ class Model {
       );
       if (candidates.length === 0) return requested.pool === undefined ? "NoPools" : "UnknownPool";
       const mine = this.allocated.get(service);
-      found = candidates.flatMap((each) => each.addresses).find((address) => address === mine);
+      const former = requested.pool === undefined ? this.former.get(service) : undefined;
+      const all = candidates.flatMap((each) => each.addresses);
+      const lost = [...this.former.values()];
+      found =
+        all.find((address) => address === former) ??
+        all.find((address) => address === mine) ??
+        all.find((address) => !taken.has(address) && !lost.includes(address));
       for (const each of candidates) {
-        found ??= each.addresses.find((address) => !taken.has(address));
+        found ??= lost.find((address) => each.addresses.includes(address));
       }
       if (found === undefined) return "NoFreeAddress";
     }
-    this.allocated.set(service, found);
+    if ((requested.address ?? requested.pool) !== undefined) this.former.delete(service);
+    this.assign(service, found);
     return found;
+  }
+
+  assign(service: string, address: string): void {
+    this.allocated.set(service, address);
+    for (const [other, lost] of this.former) if (lost === address) this.former.delete(other);
   }
 
   adopt(service: string, address: string): void {
     if (this.allocated.has(service) || [...this.allocated.values()].includes(address)) return;
     if (this.pools.some((each) => each.addresses.includes(address))) {
-      this.allocated.set(service, address);
+      this.assign(service, address);
     }
   }
 
+  /** Replaces the pools. Then each Service that has an address asks for any address. */
   setPools(pools: { name: string; addresses: string[] }[]): void {
     this.pools = pools;
-    for (const [service, address] of this.allocated) {
-      if (!pools.some((each) => each.addresses.includes(address))) this.allocated.delete(service);
+    for (const [service, address] of [...this.allocated].sort()) {
+      if (!pools.some((each) => each.addresses.includes(address))) {
+        this.allocated.delete(service);
+        if (!this.former.has(service)) this.former.set(service, address);
+      }
+      this.allocate(service, {});
     }
   }
 }
@@ -437,7 +456,7 @@ describe("against a model that walks every address", () => {
       fc.property(
         layouts,
         fc.boolean(),
-        fc.array(operations, { maxLength: 60 }),
+        fc.array(operations, { maxLength: 60, size: "max" }),
         (layout, avoidBuggyIps, steps) => {
           const start = poolsOf(layout, avoidBuggyIps);
           const allocator = new Allocator();
@@ -466,6 +485,7 @@ describe("against a model that walks every address", () => {
               case "release":
                 allocator.release(step.service);
                 model.allocated.delete(step.service);
+                model.former.delete(step.service);
                 break;
               case "adopt":
                 if (allocator.allocations.get(step.service) === undefined) {
@@ -476,13 +496,8 @@ describe("against a model that walks every address", () => {
               case "setPools": {
                 const next = poolsOf(step.layout, step.avoidBuggyIps);
                 allocator.setPools(next.real);
-                for (const service of allocator.allocations.keys()) {
-                  keep(allocator, {
-                    service,
-                    families: ["IPv4"],
-                    preferDualStack: false,
-                    admits: () => true,
-                  });
+                for (const service of [...allocator.allocations.keys()].sort()) {
+                  allocator.commit(allocator.decide(request(service)));
                   allocator.free(service);
                 }
                 model.setPools(next.model);

@@ -38,4 +38,7 @@ test("the controller does what the example says", async () => {
   expect(await after(25_000, "blog", "wiki")).toEqual(["192.0.2.12", "False NoFreeAddress"]);
   expect(await after(4_000, "blog", "wiki")).toEqual(["192.0.2.20", "False NoFreeAddress"]);
   expect(world.events("blog").join()).toContain("ClearAssignment");
+  await world.settle(600_000);
+  world.pool("only", ["192.0.2.10-192.0.2.12", "192.0.2.20/32"]);
+  expect(await after(3_000, "blog", "wiki")).toEqual(["192.0.2.12", "192.0.2.20"]);
 });

@@ -9,11 +9,13 @@ import {
   namespaces,
   type Service,
   services,
+  speakerStatuses,
 } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
+import type { SpeakerStatus } from "../../lib/status/speaker-status.ts";
 import { Controller, type ControllerOptions } from "../assignment/controller.ts";
 
 /** Herald's own namespace. */
@@ -165,6 +167,11 @@ export class World {
             : { ingress: rest.ingress.map((ip) => ({ ip, ipMode: "VIP" as const })) },
       },
     });
+  }
+
+  /** Replaces what the speaker of this node reports. */
+  report(node: string, status: SpeakerStatus): void {
+    this.client.put(speakerStatuses, { metadata: { namespace: NAMESPACE, name: node }, status });
   }
 
   /** Edits a Service. */

@@ -1,0 +1,29 @@
+/** Reads the former addresses that a controller records in the conditions of Services. */
+
+import { expect, test } from "vitest";
+import { sharingConfig } from "../../controller/allocator/allocator-fake.ts";
+import { digestOf } from "../../controller/allocator/former-addresses.ts";
+import { originOf, recordedFormerOf } from "../../controller/reconcile/assignment-condition.ts";
+import type { Service } from "../../lib/kube/objects.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { readSamples } from "./samples.ts";
+
+const { serviceOnReplacement, serviceWithoutAddress } =
+  readSamples<Record<"serviceOnReplacement" | "serviceWithoutAddress", Service>>(
+    "next/objects.yaml",
+  );
+
+test("reads the former addresses of a Service that has a replacement", () => {
+  expect(originOf(serviceOnReplacement)).toBe("assigned");
+  expect(recordedFormerOf(serviceOnReplacement)).toEqual({
+    addresses: ["192.0.2.10", "2001:db8::10"].map(parseIpAddress),
+    pool: "main",
+    until: Date.UTC(2026, 0, 1, 1),
+  });
+});
+
+test("recognizes the request for which a Service had its former address", () => {
+  const addresses = [parseIpAddress("192.0.2.10")];
+  const request = digestOf({ addresses, pool: "main", sharing: sharingConfig("key", "", []) });
+  expect(recordedFormerOf(serviceWithoutAddress)).toEqual({ addresses, pool: "main", request });
+});

@@ -1,0 +1,22 @@
+# Services that are to get an address back, written by hand. The controller reads their messages.
+serviceOnReplacement:
+  status:
+    loadBalancer:
+      ingress: [{ ip: 198.51.100.1, ipMode: VIP }]
+    conditions:
+      - type: metallb.io/AddressAssigned
+        status: "True"
+        reason: Assigned
+        message: >-
+          198.51.100.1 from pool "second". The Service had 192.0.2.10 and 2001:db8::10 from pool
+          "main", and gets that back if a pool allows it before 2026-01-01T01:00:00Z.
+# It requests 192.0.2.10 and the pool "main", and has the sharing key "key".
+serviceWithoutAddress:
+  status:
+    conditions:
+      - type: metallb.io/AddressAssigned
+        status: "False"
+        reason: AddressNotInPool
+        message: >-
+          The Service had 192.0.2.10 from pool "main" (request 648b152a), and gets that back if a
+          pool allows it. 192.0.2.10 isn't in any IPAddressPool.
