@@ -19,6 +19,8 @@ export interface AddressConstraints {
   readonly sharing?: SharingConfig;
   /** Whether the pool's serviceAllocation includes this Service. */
   readonly admits: (pool: Pool) => boolean;
+  /** Whether a pool that doesn't admit the Service still serves it if it has an address there. */
+  readonly tolerates?: (pool: Pool) => boolean;
 }
 
 /** What a Service asks of the allocator: its constraints, and any addresses or pool it names. */

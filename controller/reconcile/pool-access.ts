@@ -1,6 +1,7 @@
 /** Which Services a pool's serviceAllocation includes. */
 import type { Labels, Pool } from "../../lib/config/config.ts";
 import { matchesAny } from "../../lib/config/label-selector.ts";
+import type { Namespace } from "../../lib/kube/objects.ts";
 
 /** The properties of a Service that a pool's serviceAllocation selects by. */
 export interface LabeledService {
@@ -25,4 +26,28 @@ export function poolAdmits(pool: Pool, client: LabeledService): boolean {
       : namespaces.length === 0;
   const namespaceMatches = bySelector || namespaces.includes(client.namespace);
   return namespaceMatches && matchesAny(allocation.serviceSelectors, client.labels);
+}
+
+/**
+ * Whether the pool lists no namespaces, and has namespace selectors that match none of these. Such
+ * a pool admits no new Service, but takes no address. MetalLB ignores such selectors, so a typo in
+ * them can go unnoticed for years.
+ */
+export function selectsNoNamespace(pool: Pool, all: readonly Namespace[]): boolean {
+  const { namespaces = [], namespaceSelectors = [] } = pool.serviceAllocation ?? {};
+  if (namespaces.length > 0 || namespaceSelectors.length === 0) return false;
+  return !all.some(({ metadata }) => matchesAny(namespaceSelectors, metadata.labels));
+}
+
+/**
+ * Tells whether a Service with these labels may stay in a pool that doesn't admit it.
+ *
+ * @param names The pools that select no namespace. Their service selectors still apply.
+ */
+export function toleranceOf(
+  names: ReadonlySet<string>,
+  labels: Labels | undefined,
+): (pool: Pool) => boolean {
+  return ({ name, serviceAllocation }) =>
+    names.has(name) && matchesAny(serviceAllocation?.serviceSelectors ?? [], labels);
 }

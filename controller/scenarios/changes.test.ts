@@ -82,8 +82,8 @@ function uses(externalIp: string): Step {
   return service("gateway", { spec: { type: "ClusterIP", externalIPs: [externalIp] } });
 }
 
-function team(name: string): Step {
-  const metadata = { name: "default", labels: { team: name } };
+function team(name: string, namespace = "default"): Step {
+  const metadata = { name: namespace, labels: { team: name } };
   return (world) => world.client.put(namespaces, { metadata });
 }
 
@@ -150,7 +150,7 @@ const CASES: Readonly<Record<string, Case>> = {
     soon: { a: "10.0.0.1" },
   },
   "another label on the namespace closes it": {
-    given: [pool("p", [V4], FOR_RED), team("red"), service("a")],
+    given: [pool("p", [V4], FOR_RED), team("red"), team("red", "other"), service("a")],
     when: [team("blue")],
     soon: { a: "10.0.0.1 RequestRefused" },
     later: { a: "NoPools" },

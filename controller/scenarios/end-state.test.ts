@@ -3,6 +3,7 @@
  * intended exceptions:
  *
  * - A Service keeps its IP, although a new assignment might give it another one.
+ * - A Service keeps its IP in a pool whose namespace selectors match no namespace.
  * - An invalid or overlapping resource keeps its last valid version, until a restart.
  * - An IP stays avoided after its conflict has ended, until a restart.
  * - A controller that starts reserves the unused IPs in the status of Services of another class.
@@ -35,6 +36,7 @@ import { findViolations } from "../../test/controller/end-state-checker.ts";
 import { SequenceCluster } from "../../test/controller/sequence-cluster.ts";
 import {
   announcementHistory,
+  mistakeHistory,
   PLAIN,
   refusalHistory,
   type Step,
@@ -47,6 +49,19 @@ test("addresses and pool statuses are correct after any changes and failures", a
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 50 }), assertConverges),
     histories(100),
+  );
+});
+
+test("no IP has two owners while Services lose IPs and get them back, despite failures", async () => {
+  // Without waits, most mistakes would end within their grace period.
+  const history = mistakeHistory(step).chain((steps) =>
+    fc.tuple(
+      ...steps.map((each) => fc.constantFrom<Step[]>([each], [each, { kind: "wait", ms: 35_000 }])),
+    ),
+  );
+  await fc.assert(
+    fc.asyncProperty(history, (steps) => assertConverges(steps.flat())),
+    histories(30),
   );
 });
 

@@ -10,8 +10,13 @@ import {
   findViolations,
   findOrderViolations,
 } from "../../test/controller/end-state-checker.ts";
+import { FormerAddressChecker } from "../../test/controller/former-address-checker.ts";
 import { SequenceCluster } from "../../test/controller/sequence-cluster.ts";
-import { stepWithoutFaults, type Step } from "../../test/controller/sequence-steps.ts";
+import {
+  mistakeHistory,
+  stepWithoutFaults,
+  type Step,
+} from "../../test/controller/sequence-steps.ts";
 import { histories } from "../../test/seed.ts";
 import { CONDITION } from "./world-fake.ts";
 
@@ -26,6 +31,8 @@ interface View {
   readonly shown: readonly string[];
   readonly reason: string;
   readonly isProblem: boolean;
+  /** The addresses that the Service is to get back, according to its condition. */
+  readonly former: readonly string[];
 }
 
 function viewOf({ metadata, status }: Service): View {
@@ -38,6 +45,7 @@ function viewOf({ metadata, status }: Service): View {
     shown,
     reason: `${condition?.reason}: ${condition?.message}`,
     isProblem: condition !== undefined && condition.reason !== "Assigned",
+    former: /The Service had (.+?) from/.exec(condition?.message ?? "")?.[1]?.split(" and ") ?? [],
   };
 }
 
@@ -110,18 +118,29 @@ function movedWithoutCause(
   });
 }
 
-async function follow(steps: readonly Step[]): Promise<void> {
+/** The Services that have got a former address back. They may move, and needn't wait in line. */
+function returned(before: ReadonlyMap<string, View>, now: ReadonlyMap<string, View>): string[] {
+  return [...before].flatMap(([name, { former, shown }]) => {
+    const isBack = (address: string): boolean =>
+      former.includes(address) && !shown.includes(address);
+    return now.get(name)?.shown.some(isBack) === true ? name : [];
+  });
+}
+
+/** Checks each step. Returns how often a Service has got its former addresses back. */
+async function follow(steps: readonly Step[]): Promise<number> {
   const fixture = await SequenceCluster.begin();
   const recorder = new PatchRecorder(fixture);
+  const formerAddresses = new FormerAddressChecker(fixture.world);
   for (const [index, each] of steps.entries()) {
-    const before = new Map([...recorder.refresh()].map(([name, { shown }]) => [name, shown]));
-    const uids = new Map([...recorder.refresh()].map(([name, { uid }]) => [name, uid]));
+    const views = recorder.refresh();
+    const before = new Map([...views].map(([name, { shown }]) => [name, shown]));
     recorder.patched.clear();
     const done = fixture.perform(each);
     const changes =
       fixture.dropOverlappingPools() + (each.kind === "rename" || each.kind === "split" ? 2 : 1);
     for (const [name, { uid }] of recorder.refresh()) {
-      if (uids.get(name) !== uid) before.delete(name);
+      if (views.get(name)?.uid !== uid) before.delete(name);
     }
     const kept = mustKeepAddresses(fixture.world, before, "name" in each ? each.name : undefined);
     await done;
@@ -129,6 +148,8 @@ async function follow(steps: readonly Step[]): Promise<void> {
     const at = `after step ${index}, ${JSON.stringify(each)}: ${fixture.state().join("; ")}`;
     expect(findViolations(fixture.world), at).toStrictEqual([]);
     expect(recorder.duplicates, at).toStrictEqual([]);
+    expect(formerAddresses.check(each), at).toStrictEqual([]);
+    for (const name of returned(views, recorder.refresh())) before.delete(name);
     expect(movedWithoutCause(fixture, before, kept), at).toStrictEqual([]);
     expect(
       findOrderViolations(fixture.world, before, "name" in each ? each.name : undefined),
@@ -142,11 +163,26 @@ async function follow(steps: readonly Step[]): Promise<void> {
     const busy = [...recorder.patched].filter(([, patches]) => patches > 3 * changes);
     expect(busy, `patches, ${at}`).toStrictEqual([]);
   }
+  return formerAddresses.returns;
 }
+
+test("Services get their IPs back after any mistakes in pools, and across restarts", async () => {
+  let returns = 0;
+  await fc.assert(
+    fc.asyncProperty(mistakeHistory(stepWithoutFaults), async (steps) => {
+      returns += await follow(steps);
+    }),
+    histories(30),
+  );
+  expect(returns).toBeGreaterThan(0);
+});
 
 test("every step has a correct result, no needless move, and one event per change", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(stepWithoutFaults, { minLength: 10, maxLength: 40 }), follow),
+    fc.asyncProperty(
+      fc.array(stepWithoutFaults, { minLength: 10, maxLength: 40 }),
+      async (steps) => void (await follow(steps)),
+    ),
     histories(40),
   );
 });

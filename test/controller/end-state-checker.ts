@@ -74,6 +74,18 @@ export function findOrderViolations(
   return new EndStateChecker(world).findOrderViolations(before, subject);
 }
 
+/** Addresses that a Service has lost, the pool that it had them from, and the other Services. */
+interface Return {
+  readonly addresses: readonly string[];
+  readonly pool: string;
+  readonly others: readonly Service[];
+}
+
+/** Whether the Service may get back all of these addresses, which it has lost. */
+export function mayReturn(world: World, service: Service, wanted: Return): boolean {
+  return new EndStateChecker(world).mayReturn(service, wanted);
+}
+
 class EndStateChecker {
   readonly #world: World;
   readonly #services: readonly Service[];
@@ -144,6 +156,20 @@ class EndStateChecker {
     );
   }
 
+  mayReturn(service: Service, { addresses, pool: former, others }: Return): boolean {
+    const request = ipRequestOf(service);
+    const pool = this.#poolOf(addresses);
+    if (typeof request === "string" || pool === undefined) return false;
+    const isOpen = pool.autoAssign || [former, request.pool].includes(pool.name);
+    const sharers = others.filter((other) => shownBy(other).some((ip) => addresses.includes(ip)));
+    return (
+      isOpen &&
+      ["", pool.name].includes(request.pool) &&
+      this.#admits(pool, service, addresses) &&
+      sharers.every((other) => mayShare(service, other))
+    );
+  }
+
   #couldHaveInstead(loser: Service, winner: Service): boolean {
     const request = ipRequestOf(loser);
     const [address = ""] = shownBy(winner);
@@ -185,7 +211,7 @@ class EndStateChecker {
       shown.length === 0 ||
       typeof request === "string" ||
       pool === undefined ||
-      !this.#admits(pool, service)
+      !this.#admits(pool, service, shown)
     ) {
       return false;
     }
@@ -402,10 +428,18 @@ class EndStateChecker {
     );
   }
 
-  #admits({ allocation }: CheckedPool, { metadata }: Service): boolean {
+  /** Whether the pool serves the Service, which has these addresses or is getting them back. */
+  #admits(
+    { allocation, members }: CheckedPool,
+    service: Service,
+    own: readonly string[] = shownBy(service),
+  ): boolean {
+    const { metadata } = service;
     if (allocation === undefined) return true;
     const { namespaces: names = [], namespaceSelectors = [], serviceSelectors = [] } = allocation;
-    const anywhere = names.length === 0 && namespaceSelectors.length === 0;
+    // There is only one namespace. So selectors that don't match it match none, and take no IP.
+    const isInPool = own.some((address) => members.includes(address));
+    const anywhere = names.length === 0 && (namespaceSelectors.length === 0 || isInPool);
     const here =
       anywhere ||
       names.includes("default") ||
@@ -452,7 +486,7 @@ function isOurs({ spec }: Service): boolean {
 }
 
 /** Reads an annotation. The current prefix wins over the former, even with an empty value. */
-function asked({ annotations }: Service["metadata"], suffix: string): string {
+export function asked({ annotations }: Service["metadata"], suffix: string): string {
   return annotations?.[PREFIX + suffix] ?? annotations?.[FORMER + suffix] ?? "";
 }
 
@@ -520,7 +554,8 @@ function backendOf({ spec }: Service): string {
   return spec.externalTrafficPolicy === "Local" ? (spec.selector?.["app"] ?? "") : "";
 }
 
-function shownBy({ status }: Service): string[] {
+/** The addresses and host names in the Service's status. */
+export function shownBy({ status }: Service): string[] {
   return (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip ?? hostname ?? "");
 }
 

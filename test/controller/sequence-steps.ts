@@ -396,6 +396,19 @@ export const stepWithoutFaults = fc.oneof(...events);
 /** Generates any step: a change of the cluster, a fault, or a wait. */
 export const step = fc.oneof(...events, ...faults);
 
+/** Generates a history in which pools are often wrong and right again, among the other steps. */
+export function mistakeHistory(other: fc.Arbitrary<Step>): fc.Arbitrary<Step[]> {
+  const spec = { layout: 0, autoAssign: true, avoidBuggyIPs: false, serviceAllocation: undefined };
+  const correction = fc.constant<Step>({ kind: "pool", pool: "p", spec });
+  const later = fc.oneof(pool, pool, dropPool, correction, correction, restart, other, other);
+  return fc
+    .tuple(
+      fc.array(create, { minLength: 4, maxLength: 8 }),
+      fc.array(later, { minLength: 15, maxLength: 30 }),
+    )
+    .map((parts) => parts.flat());
+}
+
 /** Generates an edit after which the Service "a" requests an IP of the large pool, and a wait. */
 const nextRequest = fc.tuple(
   fc.nat(15).map((host): Step => {
