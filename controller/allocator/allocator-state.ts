@@ -27,6 +27,11 @@ export class AllocatorState {
   readonly former = new Map<string, FormerAddresses>();
   /** Those of the `former` addresses that their Services don't have now. */
   readonly lost = new AddressIndex();
+  /**
+   * The Services that have got their addresses for the first time from this allocator. The others
+   * have had theirs before, so clients may know them, even if no node announces them now.
+   */
+  readonly newlyAssigned = new Set<string>();
   readonly avoided = new AvoidedAddresses();
 
   constructor(onChange: (address: IpAddress) => void) {
@@ -46,6 +51,11 @@ export class AllocatorState {
     return this.usedElsewhere
       .usersOf(address)
       .find((user) => user !== service && !this.usage.on(address).isAllocatedTo(user));
+  }
+
+  /** The name of a node that has the address itself. */
+  nodeWith(address: IpAddress): string | undefined {
+    return this.usedElsewhere.usersOf(address).find((user) => !user.includes("/"));
   }
 
   /**

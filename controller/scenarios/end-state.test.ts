@@ -52,7 +52,7 @@ test("addresses and pool statuses are correct after any changes and failures", a
   );
 });
 
-test("no IP has two owners while Services lose IPs and get them back, despite failures", async () => {
+test("no IP has two owners while Services get their IPs back, despite failures", async () => {
   // Without waits, most mistakes would end within their grace period.
   const history = mistakeHistory(step).chain((steps) =>
     fc.tuple(

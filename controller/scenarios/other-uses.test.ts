@@ -34,6 +34,11 @@ describe.each([
     use: (world: World) => putNode(world, "10.0.0.1"),
     end: (world: World) => putNode(world, "10.9.9.9"),
   },
+  {
+    user: "Node node2",
+    use: (world: World) => world.report("node2", { otherNodeAddresses: ["10.0.0.1"] }),
+    end: (world: World) => world.report("node2", {}),
+  },
 ])("an IP that $user uses", ({ user, use, end }) => {
   test("is assigned last, with a warning that names the user", async () => {
     const world = withPool();
@@ -54,6 +59,15 @@ describe.each([
     await world.settle();
     world.service("shop");
     await world.settle();
+    expect(world.ip("shop")).toBe("10.0.1.1");
+  });
+
+  test("comes last even if its pool is reserved for the Service", async () => {
+    const world = withPool("10.0.1.1/32");
+    world.pool("q", ["10.0.0.1/32"], { serviceAllocation: { priority: 1 } });
+    use(world);
+    world.service("shop");
+    await world.lead();
     expect(world.ip("shop")).toBe("10.0.1.1");
   });
 
@@ -81,6 +95,85 @@ describe.each([
       expect(world.events("shop").join()).not.toContain("AddressUsedElsewhere");
     },
   );
+});
+
+describe("an IP that a speaker reports for its node", () => {
+  const report = (world: World): void =>
+    world.report("node1", { otherNodeAddresses: ["10.0.0.1"] });
+
+  async function withShop(range?: string): Promise<World> {
+    const world = withPool(range);
+    world.service("shop");
+    await world.lead();
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.1");
+    return world;
+  }
+
+  function setAnnounced(world: World, isAnnounced: boolean): void {
+    world.change("shop", ({ status = {} }) => {
+      const conditions = status.conditions ?? [];
+      const announced = conditions.find(({ type }) => type === "metallb.io/Announced");
+      if (isAnnounced) Object.assign(announced ?? {}, { status: "True" });
+      else status.conditions = conditions.filter((each) => each !== announced);
+    });
+  }
+
+  test("never goes to a Service that has waited for the pool", async () => {
+    const world = new World();
+    world.service("shop");
+    report(world);
+    await world.lead();
+    world.pool("p", ["10.0.0.1-10.0.0.2"]);
+    await world.settle();
+    expect(world.events("shop").join()).not.toContain("10.0.0.1");
+    expect(world.ip("shop")).toBe("10.0.0.2");
+  });
+
+  test("is replaced if the report comes before the first announcement", async () => {
+    const world = await withShop();
+    report(world);
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.2");
+    expect(world.events("shop").join()).toContain("It's an address of Node node1.");
+  });
+
+  test("is replaced before the first announcement as soon as another IP is free", async () => {
+    const world = await withShop("10.0.0.1-10.0.0.2");
+    world.service("other");
+    await world.settle();
+    report(world);
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.1");
+    world.drop("other");
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.2");
+  });
+
+  test("stays with a Service that had it before an upgrade", async () => {
+    const world = withPool();
+    world.service("shop");
+    await (await world.lead()).stop();
+    report(world);
+    await world.lead();
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.1");
+  });
+
+  test("stays with a Service that has announced it, and comes back after a mistake", async () => {
+    const world = await withShop();
+    setAnnounced(world, true);
+    report(world);
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.0.1");
+    world.dropPool("p");
+    await world.settle(40_000);
+    // The condition Announced is removed from a Service without an IP.
+    setAnnounced(world, false);
+    world.pool("p", ["10.0.0.1-10.0.0.2"]);
+    await world.settle(10_000);
+    expect(world.ip("shop")).toBe("10.0.0.1");
+  });
 });
 
 describe("an IP that a Service of another class shows", () => {
@@ -140,15 +233,18 @@ test("a Service can get its own external IP, and share it", async () => {
   expect([world.ip("tcp"), world.ip("udp")]).toEqual(["10.0.0.1", "10.0.0.1"]);
 });
 
-test("Services get IPs even if the Nodes can't be read", async () => {
-  const world = withPool();
-  const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
-  world.client.failNext({ plural: "nodes", times: Infinity, error });
-  world.service("shop");
-  await world.lead();
-  await world.settle(2_000);
-  expect(world.ip("shop")).toBe("10.0.0.1");
-});
+test.each(["nodes", "speakerstatuses"])(
+  "Services get IPs even if %s can't be read",
+  async (plural) => {
+    const world = withPool();
+    const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
+    world.client.failNext({ plural, times: Infinity, error });
+    world.service("shop");
+    await world.lead();
+    await world.settle(2_000);
+    expect(world.ip("shop")).toBe("10.0.0.1");
+  },
+);
 
 test("a TCP and a UDP Service that request one IP are told how to share it", async () => {
   const world = withPool();

@@ -148,7 +148,7 @@ async function follow(steps: readonly Step[]): Promise<number> {
     const at = `after step ${index}, ${JSON.stringify(each)}: ${fixture.state().join("; ")}`;
     expect(findViolations(fixture.world), at).toStrictEqual([]);
     expect(recorder.duplicates, at).toStrictEqual([]);
-    expect(formerAddresses.check(each), at).toStrictEqual([]);
+    expect(formerAddresses.check(each, changes), at).toStrictEqual([]);
     for (const name of returned(views, recorder.refresh())) before.delete(name);
     expect(movedWithoutCause(fixture, before, kept), at).toStrictEqual([]);
     expect(

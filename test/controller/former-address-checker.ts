@@ -17,6 +17,13 @@ interface Loss {
   readonly identity: string;
 }
 
+/** A step, the number of objects that it has changed, and the Services after it. */
+interface Result {
+  readonly step: Step;
+  readonly changes: number;
+  readonly all: readonly Service[];
+}
+
 /** Call `check` after each step, when the controller has finished. */
 export class FormerAddressChecker {
   /** How often a Service has got its addresses back. */
@@ -31,31 +38,39 @@ export class FormerAddressChecker {
     this.#world = world;
   }
 
-  /** Returns a text for each Service that lacks former addresses that it could have got back. */
-  check(step: Step): string[] {
+  /**
+   * Returns a text for each Service that lacks former addresses that it could have got back.
+   *
+   * @param changes How many objects the step has changed.
+   */
+  check(step: Step, changes: number): string[] {
     const now = this.#world.client.peekAll<Service>(services);
-    const violations = now.flatMap((service) => this.#checkOne(service, step, now));
+    const violations = now.flatMap((service) =>
+      this.#checkOne(service, { step, changes, all: now }),
+    );
     this.#before = now;
     return violations;
   }
 
-  #checkOne(service: Service, step: Step, all: readonly Service[]): string[] {
+  #checkOne(service: Service, { step, changes, all }: Result): string[] {
     const { name } = service.metadata;
     const shown = shownBy(service);
     const loss = this.#losses.get(name) ?? this.#newLoss(service, step);
     this.#losses.delete(name);
     this.#unknown.delete(name);
     if (loss?.identity !== identityOf(service)) {
-      if (JSON.stringify(service.status).includes("The Service had")) this.#unknown.add(name);
+      if (hasRecord(service)) this.#unknown.add(name);
       return [];
     }
     if (loss.addresses.every((address) => shown.includes(address))) {
       this.returns += 1;
       return [];
     }
-    // Another Service that has got the address in this step is no excuse: it had to come second.
     const gainers = all.filter((other) => other !== service && this.#hasGained(other, loss));
-    const others = all.filter((other) => other !== service && !gainers.includes(other));
+    // A Service that has just got the address had to come second, unless it had lost it too.
+    // Between two changes, it may also have been the only one that could have it.
+    const late = changes > 1 ? [] : gainers.filter((other) => !hasRecord(this.#oldOf(other)));
+    const others = all.filter((other) => other !== service && !late.includes(other));
     if (mayReturn(this.#world, service, { ...loss, others })) {
       return [`${name} has ${shown.join()}, and could have got ${loss.addresses.join()} back`];
     }
@@ -86,6 +101,11 @@ export class FormerAddressChecker {
   #oldOf({ metadata }: Service): Service | undefined {
     return this.#before.find((each) => each.metadata.uid === metadata.uid);
   }
+}
+
+/** Whether the Service's condition names former addresses. */
+function hasRecord(service: Service | undefined): boolean {
+  return JSON.stringify(service?.status ?? {}).includes("The Service had");
 }
 
 function identityOf({ metadata, spec }: Service): string {

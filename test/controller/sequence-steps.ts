@@ -18,6 +18,7 @@ import {
   SLICE_SERVICE_LABEL,
   serviceBgpStatuses,
   serviceL2Statuses,
+  speakerStatuses,
 } from "../../lib/kube/objects.ts";
 
 /**
@@ -287,6 +288,11 @@ const node = put(
   },
 );
 
+/** A step in which a speaker reports a second address of its node, or none. */
+const secondAddress = put(speakerStatuses, own("node3"), {
+  status: fc.record({ otherNodeAddresses: fc.subarray(["10.0.0.1", "10.0.1.1", "fd00::1"]) }),
+});
+
 function sliceOf(services: readonly string[]): ReturnType<typeof put> {
   const metadata = fc.tuple(fc.constantFrom(...services), fc.nat(1)).map(([name, index]) => ({
     namespace: "default",
@@ -352,7 +358,7 @@ const faults = [
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("refuse" as const), name: names }) },
   { weight: 1, arbitrary: resync },
   { weight: 1, arbitrary: use },
-  { weight: 1, arbitrary: fc.oneof(node, drop(nodes)) },
+  { weight: 1, arbitrary: fc.oneof(node, drop(nodes), secondAddress) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("kill" as const) }) },
   {
     weight: 2,

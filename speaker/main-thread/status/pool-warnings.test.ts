@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
+import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import { CHECK_INTERVAL_MS, PoolWarnings, type PoolWarningsOptions } from "./pool-warnings.ts";
@@ -19,6 +20,8 @@ interface Subject {
   readonly events: string[];
   /** The warnings in the SpeakerStatus, as "reason address". */
   reported(): string[];
+  /** The addresses that the SpeakerStatus adds to those of the Node. */
+  otherAddresses(): readonly string[] | undefined;
   setInterfaces(...interfaces: NetworkInterface[]): void;
 }
 
@@ -26,16 +29,12 @@ function subject({ pool: spec, advertisement = {}, ...options }: Setup = {}): Su
   const clock = new FakeClock();
   const pools = [{ metadata: { name: "a" }, spec: { addresses: ["10.0.0.240/28"], ...spec } }];
   const events: string[] = [];
-  let reported: string[] = [];
+  const status: SpeakerStatus = {};
   const warnings = new PoolWarnings({
     clock,
     log: silentLogger,
     recorder: { event: (_about, { reason }) => void events.push(reason) },
-    reports: {
-      update({ poolWarnings = [] }) {
-        reported = poolWarnings.map(({ reason, address }) => `${reason} ${address}`);
-      },
-    },
+    reports: { update: (fields) => void Object.assign(status, fields) },
     pools: () => pools,
     ownNode: () => undefined,
     defaultGateways: () => [],
@@ -46,7 +45,9 @@ function subject({ pool: spec, advertisement = {}, ...options }: Setup = {}): Su
   return {
     clock,
     events,
-    reported: () => reported,
+    reported: () =>
+      (status.poolWarnings ?? []).map(({ reason, address }) => `${reason} ${address}`),
+    otherAddresses: () => status.otherNodeAddresses,
     setInterfaces: (...interfaces) => warnings.onThreadMessage({ kind: "interfaces", interfaces }),
   };
 }
@@ -94,6 +95,21 @@ test("follows a floating IP, and ignores the VIPs on the interface of IPVS", () 
   expect(warnings.reported()).toEqual([]);
 });
 
+test("reports the addresses that the Node doesn't list, although no pool has them", () => {
+  const addresses = [{ type: "InternalIP", address: "192.0.2.1" }];
+  const warnings = subject({
+    ownNode: () => ({ metadata: { name: "node1" }, status: { addresses } }),
+  });
+  warnings.setInterfaces(
+    link("eth0", "192.0.2.1/24", "192.0.2.2/32", "2001:db8::2/64", "fe80::1/64"),
+    { ...link("lo", "127.0.0.1/8", "192.0.2.3/32"), usable: false },
+    { ...link("kube-ipvs0", "192.0.2.4/32"), usable: false },
+  );
+  expect(warnings.otherAddresses()).toEqual(["192.0.2.2", "2001:db8::2", "192.0.2.3"]);
+  warnings.setInterfaces(link("eth0", "192.0.2.1/24"));
+  expect(warnings.otherAddresses()).toBeUndefined();
+});
+
 test.each([
   [{}, ["NodeAddressInPool 10.0.0.241"]],
   [{ ipAddressPools: ["b"] }, []],
@@ -101,6 +117,7 @@ test.each([
   const warnings = subject({ advertisement });
   warnings.setInterfaces({ ...link("lo", "127.0.0.1/8", "10.0.0.241/32"), usable: false });
   expect(warnings.reported()).toEqual(expected);
+  expect(warnings.otherAddresses() ?? []).toHaveLength(expected.length);
 });
 
 test.each<[string, Setup, string[]]>([

@@ -1,7 +1,8 @@
 /**
  * Warns about pools that contain an address that isn't free: one of this node, its default gateway,
  * or the broadcast address of one of its subnets. Such a warning is an entry in the SpeakerStatus,
- * and an event on the pool.
+ * and an event on the pool. The SpeakerStatus lists this node's addresses even without a pool, so
+ * that the controller knows them before it assigns the first address of a new one.
  *
  * The SpeakerStatus also lists layer 2 pools outside of this node's subnets, and other pools inside
  * them. They get no event here, because whether they're a problem depends on the other nodes and on
@@ -98,6 +99,8 @@ export class PoolWarnings {
     const warnings = this.#warningsOf(config).slice(0, MAX_REPORTS);
     const isNews = !isDeepStrictEqual(warnings, this.#warnings);
     if (isNews) reports.update({ poolWarnings: warnings });
+    const others = this.#unlistedAddresses(config).slice(0, MAX_REPORTS);
+    reports.update({ otherNodeAddresses: others.length > 0 ? others : undefined });
     if (isNews || !isWithin(CHECK_INTERVAL_MS, this.#recordedAt, clock.now())) {
       for (const warning of warnings) this.#record(warning);
       this.#recordedAt = clock.now();
@@ -115,19 +118,42 @@ export class PoolWarnings {
     this.#config = undefined;
   }
 
-  #warningsOf(config: Config): PoolWarning[] {
-    const listed = (this.#options.ownNode()?.status?.addresses ?? []).filter(
-      ({ type }) => type === "InternalIP" || type === "ExternalIP",
+  /** The addresses in the status of this node's Node. */
+  #listedAddresses(): string[] {
+    return (this.#options.ownNode()?.status?.addresses ?? [])
+      .filter(({ type }) => type === "InternalIP" || type === "ExternalIP")
+      .map(({ address }) => address);
+  }
+
+  /**
+   * The addresses on this node's interfaces, which alone show a floating IP. One on the loopback
+   * interface doesn't count if it's in a pool without an L2Advertisement, where ARP plays no part.
+   */
+  #configuredAddresses({ pools, l2Advertisements }: Config): string[] {
+    const routed = [...pools.values()]
+      .filter(({ name }) => l2Advertisements.every((each) => !each.pools.includes(name)))
+      .flatMap(({ ranges }) => ranges);
+    return [
+      ...this.#interfaces.flatMap(({ addresses = [] }) => addresses.map(({ address }) => address)),
+      ...this.#onLoopback.filter((address) => !routed.some((range) => contains(range, address))),
+    ];
+  }
+
+  /** The addresses of this node that the controller can't see, except those that every host has. */
+  #unlistedAddresses(config: Config): string[] {
+    const listed = this.#listedAddresses();
+    const isLocal = (text: string): boolean =>
+      text.startsWith("127.") || isLinkLocal(parseIpAddress(text));
+    return [...new Set(this.#configuredAddresses(config))].filter(
+      (text) => !listed.includes(text) && !isLocal(text),
     );
-    // Only the interfaces show a floating IP, such as that of the control plane.
-    const configured = this.#interfaces.flatMap(({ addresses = [] }) => addresses);
-    const own = [...listed, ...configured].map(({ address }) => address);
+  }
+
+  #warningsOf(config: Config): PoolWarning[] {
+    const own = [...this.#listedAddresses(), ...this.#configuredAddresses(config)];
     const subnets = this.#interfaces.flatMap(subnetsOf);
-    const isLayer2 = ({ pool }: PoolWarning): boolean =>
-      config.l2Advertisements.some(({ pools }) => pools.includes(pool));
     return [
       ...poolsWith(own, config.pools, "NodeAddressInPool"),
-      ...poolsWith(this.#onLoopback, config.pools, "NodeAddressInPool").filter(isLayer2),
       ...poolsWith(this.#gateways(), config.pools, "GatewayInPool"),
       ...poolsWithBroadcast(subnets, config.pools),
       ...poolsOutsideNetworks(config, this.#interfaces),
