@@ -118,7 +118,7 @@ function returnTo(former: FormerAddresses, situation: Situation): Outcome | unde
   const singles = former.addresses.length > 1 ? former.addresses.map((each) => [each]) : [];
   for (const wanted of [former.addresses, ...singles]) {
     const lacking = wanted.filter(isLacking);
-    if (lacking.length === 0 || lacking.some((each) => state.avoided.has(each))) continue;
+    if (lacking.length === 0 || lacking.some((each) => state.avoided.isConfirmed(each))) continue;
     // The return to one of two addresses must cost neither the other one nor an IP family.
     const isGain = (found: Allocation | undefined): found is Allocation =>
       found !== undefined &&

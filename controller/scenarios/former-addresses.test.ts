@@ -365,11 +365,24 @@ describe("a record counts only if Herald has written it", () => {
   });
 });
 
-test("a Service doesn't leave its replacement for an IP that another machine uses", async () => {
-  const world = new Cluster(false);
-  world.service("shop", { ingress: ["10.0.0.5"] });
-  for (const range of [RANGE, TYPO]) await world.lan(range);
-  world.report("node1", { addressConflicts: [{ address: "10.0.0.5", mac: "02:00:00:00:00:09" }] });
-  await world.lan([RANGE, TYPO]);
-  expect(world.ip("shop")).toBe("10.0.9.1");
-});
+test.each([
+  ["another machine uses", false, "10.0.9.1"],
+  ["only a router with proxy ARP answers for", true, "10.0.0.5"],
+])(
+  "if %s the former IP (%s), the Service ends up with %s",
+  async (_name, isUnconfirmed, expected) => {
+    for (const mistake of [TYPO, "fd00::1/128"]) {
+      const world = new Cluster(false);
+      world.service("shop", { ingress: ["10.0.0.5"] });
+      for (const range of [RANGE, mistake]) await world.lan(range);
+      const conflict = { address: "10.0.0.5", mac: "02:00:00:00:00:09", isUnconfirmed };
+      world.report("node1", { addressConflicts: [conflict] });
+      world.change("shop", ({ status = {} }) => {
+        // The condition Announced is removed from a Service without an IP.
+        status.conditions = status.conditions?.filter(({ type }) => type === CONDITION) ?? [];
+      });
+      await world.lan([TYPO, RANGE]);
+      expect(world.ip("shop")).toBe(expected);
+    }
+  },
+);

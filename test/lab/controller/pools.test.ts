@@ -219,8 +219,11 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
 
   test("a reserved pool follows changes to the labels of a namespace", async () => {
     onTestFinished(
-      async () => void (await lab().kubectl(["label", "namespace", "default", `${TEAM}-`])),
+      async () =>
+        void (await lab().kubectl(["label", "namespace", "default", "kube-public", `${TEAM}-`])),
     );
+    // Selectors that match no namespace at all would take no IP.
+    await lab().kubectl(["label", "namespace", "kube-public", `${TEAM}=red`]);
     await lab().apply(
       pool("red", ["172.20.250.10-172.20.250.11"], {
         serviceAllocation: { namespaceSelectors: [RED] },
