@@ -2,11 +2,17 @@
  * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
  * so that the chart can limit the speakers to these Secrets.
  */
-import { type BgpPeer, MAX_PASSWORD_BYTES, passwordIn } from "../../../lib/config/bgp/bgp-peer.ts";
+import {
+  type BgpPassword,
+  type BgpPeer,
+  MAX_PASSWORD_BYTES,
+  passwordIn,
+} from "../../../lib/config/bgp/bgp-peer.ts";
 import type { FieldError } from "../../../lib/config/config.ts";
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
 import type { Timer } from "../../../lib/runtime/clock.ts";
+import { mistakeIn, quoteMistyped } from "../../../lib/typing-mistakes.ts";
 
 /** The dependencies of `PeerPasswords`. `onChange` is called when a password may have changed. */
 export interface PeerPasswordsOptions extends Pick<
@@ -60,7 +66,9 @@ export class PeerPasswords {
   replace(peers: readonly BgpPeer[]): void {
     const names = new Set(
       peers.flatMap(({ password }) =>
-        password?.kind === "secret" && this.#isOwn(password) ? [password.name] : [],
+        password?.kind === "secret" && this.#nameProblem(password) === undefined
+          ? [password.name]
+          : [],
       ),
     );
     for (const [name, { informer, timer }] of this.#watched) {
@@ -93,9 +101,8 @@ export class PeerPasswords {
     if (password.kind === "text") return { text: password.text };
     const { name } = password;
     const { namespace } = this.#options;
-    if (!this.#isOwn(password)) {
-      return { problem: `Secret ${name} must be in namespace ${namespace}.` };
-    }
+    const problem = this.#nameProblem(password);
+    if (problem !== undefined) return { problem };
     const { informer, dueAt = 0 } = this.#watched.get(name) ?? {};
     if (informer?.isSynced !== true) {
       return {
@@ -135,7 +142,14 @@ export class PeerPasswords {
     this.replace([]);
   }
 
-  #isOwn({ namespace }: { readonly namespace?: string | undefined }): boolean {
-    return namespace === undefined || namespace === this.#options.namespace;
+  /** Why no Secret with this name and namespace can be used. Undefined if one can. */
+  #nameProblem(secret: Extract<BgpPassword, { kind: "secret" }>): string | undefined {
+    const { namespace } = this.#options;
+    const mistyped = [secret.name, secret.namespace ?? ""].find(
+      (text) => mistakeIn(text) !== undefined,
+    );
+    if (mistyped !== undefined) return `Correct ${quoteMistyped(mistyped)} in passwordSecret.`;
+    if (secret.namespace === undefined || secret.namespace === namespace) return undefined;
+    return `Secret ${secret.name} must be in namespace ${namespace}.`;
   }
 }

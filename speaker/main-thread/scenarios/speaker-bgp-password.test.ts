@@ -58,13 +58,17 @@ describe("a speaker whose BGP peer has a password", () => {
     expect(passwords()).toEqual([longest, longest]);
   });
 
-  test("says that a Secret in another namespace can't be used", async () => {
+  test.each([
+    [{ name: "router", namespace: "default" }, /must be in namespace/],
+    [{ name: "router," }, /"router," \(it ends with a comma\)/],
+    [{ name: "router", namespace: `${namespace} ` }, /it ends with a space/],
+  ])("says why the Secret %j can't be used", async (passwordSecret, problem) => {
     cluster.api.put(bgpPeers, {
       metadata: { name: "router", namespace },
-      spec: { ...spec, passwordSecret: { name: "router", namespace: "default" } },
+      spec: { ...spec, passwordSecret },
     });
     await cluster.clock.advance(3_000);
-    expect(states()[0]).toMatchObject({ lastError: expect.stringMatching(/must be in namespace/) });
+    expect(states()[0]).toMatchObject({ lastError: expect.stringMatching(problem) });
   });
 
   test.each([
