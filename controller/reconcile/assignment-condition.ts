@@ -5,9 +5,13 @@
  * wording of what is parsed here must stay the same.
  */
 
-import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
+import {
+  ADDRESS_ASSIGNED,
+  GAINED_SENTENCE,
+  gainedSentence,
+} from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
-import { type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationChange, FormerAddresses } from "../allocator/allocation.ts";
 import { addressList, OBJECT_NAME } from "../allocator/refusals.ts";
 import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
@@ -42,13 +46,18 @@ const FORMER_SENTENCE = new RegExp(
  * Builds the condition metallb.io/AddressAssigned for a Service with this allocation.
  *
  * @param problem Why the Service has no address, or not the one that it requests.
+ * @param gained The one of two addresses that has yet to pass the check for conflicts.
  */
 export function assignmentCondition(
   { allocation, former }: Pick<AllocationChange, "allocation" | "former">,
   problem: Pick<NewCondition, "reason" | "message"> | undefined,
+  gained?: IpAddress,
 ): NewCondition {
   const type = ADDRESS_ASSIGNED;
-  const record = former === undefined ? [] : [formerSentence(former)];
+  const record = [
+    ...(gained === undefined ? [] : [gainedSentence(formatIpAddress(gained))]),
+    ...(former === undefined ? [] : [formerSentence(former)]),
+  ];
   if (allocation === undefined && problem !== undefined) {
     const message = clipMessage([...record, problem.message].join(" "));
     return { type, status: "False", reason: problem.reason, message };
@@ -56,7 +65,7 @@ export function assignmentCondition(
   const assignment =
     allocation === undefined ? "" : `${messagePrefix(allocation.addresses)} "${allocation.pool}"`;
   if (problem === undefined) {
-    const message = [assignment, ...record].join(". ");
+    const message = record.length === 0 ? assignment : `${assignment}. ${record.join(" ")}`;
     return { type, status: "True", reason: "Assigned", message };
   }
   const message = clipMessage([...record, `${KEEPS} ${assignment}.`, problem.message].join(" "));
@@ -100,8 +109,10 @@ function formerSentence({ addresses, pool, request, until }: FormerAddresses): s
   );
 }
 
+/** The condition's message, without the record of a gained address. */
 function messageOf({ status }: Service): string {
-  return conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";
+  const message = conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";
+  return message.replace(GAINED_SENTENCE, "$<assignment>");
 }
 
 function messagePrefix(addresses: readonly IpAddress[]): string {

@@ -1,7 +1,8 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { services, speakerStatuses } from "../../lib/kube/objects.ts";
-import { NAMESPACE, World } from "./world-fake.ts";
+import { DUAL_STACK, NAMESPACE, World } from "./world-fake.ts";
 
 const MAC = "02:00:00:00:00:09";
 
@@ -185,4 +186,60 @@ test("moves all new Services that share the address", async () => {
   await world.settle();
   await conflict(world, "a");
   expect([world.ip("a"), world.ip("b")]).toEqual(["10.0.0.2", "10.0.0.2"]);
+});
+
+describe("the address that an announced Service gains", () => {
+  async function gaining(request?: string, range = "fd00::1-fd00::9"): Promise<World> {
+    const world = await cluster();
+    const annotations = request === undefined ? {} : { "metallb.io/loadBalancerIPs": request };
+    world.service("a", { spec: DUAL_STACK, annotations });
+    await announce(world, "a");
+    world.pool("p", ["10.0.0.1-10.0.0.10", range]);
+    await world.settle();
+    expect([world.ip("a"), gainedAddressOf(world.get("a"))]).toEqual([
+      "10.0.0.1,fd00::1",
+      "fd00::1",
+    ]);
+    return world;
+  }
+
+  test.each([
+    ["nothing", undefined, "fd00::2"],
+    ["the first", "10.0.0.1", "fd00::2"],
+    ["both", "10.0.0.1,fd00::1", "fd00::1"],
+  ])("after a conflict, if the Service requests %s", async (_, request, expected) => {
+    const world = await gaining(request);
+    await conflict(world, "a", { address: "fd00::1" });
+    expect(world.ip("a")).toBe(`10.0.0.1,${expected}`);
+    expect(gainedAddressOf(world.get("a"))).toBe(expected);
+  });
+
+  test("stays apart from the first if the pool has no other", async () => {
+    const world = await gaining(undefined, "fd00::1/128");
+    await conflict(world, "a", { address: "fd00::1" });
+    expect([world.ip("a"), gainedAddressOf(world.get("a"))]).toEqual([
+      "10.0.0.1,fd00::1",
+      "fd00::1",
+    ]);
+  });
+
+  test("doesn't make the first replaceable", async () => {
+    const world = await gaining();
+    await conflict(world, "a", { address: "10.0.0.1" });
+    expect(world.ip("a")).toBe("10.0.0.1,fd00::1");
+  });
+
+  test("is never replaced once it has passed the check", async () => {
+    const world = await gaining();
+    world.client.put(speakerStatuses, {
+      metadata: { namespace: NAMESPACE, name: "node1" },
+      status: { checkedAddresses: ["fd00::1"] },
+    });
+    await world.settle();
+    await conflict(world, "a", { address: "fd00::1" });
+    expect([world.ip("a"), gainedAddressOf(world.get("a"))]).toEqual([
+      "10.0.0.1,fd00::1",
+      undefined,
+    ]);
+  });
 });

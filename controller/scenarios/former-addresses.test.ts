@@ -310,7 +310,10 @@ describe.each([false, true])("with restarts: %s", (restarts) => {
     ])("a Service gets both IPs back after the mistakes %j", async (mistakes) => {
       const world = await withBoth();
       for (const addresses of [...mistakes, [RANGE, SIX]]) await world.lan(addresses);
-      expect(world.message("shop")).toBe('10.0.0.5 and fd00::5 from pool "lan"');
+      // An IP that returns beside the other one is checked for conflicts first.
+      expect(world.message("shop")).toMatch(
+        /^10.0.0.5 and fd00::5 from pool "lan"(\. \S+ is new, [^.]+\.)?$/,
+      );
     });
 
     test("a Service gets one IP back if the other is gone for good", async () => {

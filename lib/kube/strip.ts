@@ -11,6 +11,7 @@ import {
 import {
   ADDRESS_ASSIGNED,
   ANNOUNCED,
+  gainedAddressOf,
   hasReplaceableAddresses,
 } from "../config/service-conditions.ts";
 import {
@@ -234,10 +235,12 @@ export function stripServiceForSpeaker({ metadata, spec, status }: Service): Spe
     return { metadata: identityOf(metadata), spec: kept };
   }
   const ingress = status?.loadBalancer?.ingress?.map((entry) => defined(entry, ["ip"])) ?? [];
-  // The conditions stay only while they tell the speaker that the addresses can be replaced, or
-  // since when the Service has had an IP that it can share.
+  // The conditions stay only while they tell the speaker that an address is new, or since when the
+  // Service has had an IP that it can share.
+  const service = { metadata, spec, status: status ?? {} };
   const needsConditions =
-    hasReplaceableAddresses({ metadata, spec, status: status ?? {} }) ||
+    hasReplaceableAddresses(service) ||
+    gainedAddressOf(service) !== undefined ||
     readServiceAnnotations(metadata).allowSharedIp !== undefined;
   const conditions = needsConditions ? status?.conditions?.filter(isOwnCondition) : undefined;
   return {

@@ -8,6 +8,9 @@
  * score and the interfaces of all. A node that can't serve all of the Services gets a
  * `servingPenalty`, unless no node does better. It's still a backup, so that one Service doesn't
  * go down with the pods of another.
+ *
+ * An address that a Service has gained joins its group only after a check for conflicts, so that a
+ * conflict can't stop the other address. Until then, only the node that checks it has a row for it.
  */
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
@@ -62,6 +65,8 @@ export type TableChange = readonly [key: string, announcement: Announcement | un
 export class AddressTable {
   readonly #services = new Map<string, Announcement>();
   readonly #servicesByAddress = new Map<string, Set<string>>();
+  /** For each address that this node checks for conflicts, the Services that have gained it. */
+  readonly #servicesByCheck = new Map<string, Set<string>>();
   readonly #rows = new Map<string, AddressRow>();
   readonly #node: string | undefined;
 
@@ -99,7 +104,8 @@ export class AddressTable {
 
   /** Keys of the Services that have the address, sorted. */
   servicesOf(address: string): readonly string[] {
-    return [...(this.#servicesByAddress.get(address) ?? [])].sort(compareText);
+    const indexes = [this.#servicesByAddress, this.#servicesByCheck];
+    return indexes.flatMap((index) => [...(index.get(address) ?? [])]).sort(compareText);
   }
 
   /** Keys of all Services in the table. */
@@ -112,20 +118,21 @@ export class AddressTable {
     const touched = new Set<string>();
     for (const [key, announcement] of changes) {
       if (isSameExcept(this.#services.get(key), announcement, "isReplaceable")) continue;
-      for (const address of this.addressesOf(key)) touched.add(address);
+      for (const each of [this.#services.get(key), announcement]) {
+        for (const address of each?.addresses ?? []) touched.add(address);
+        if (each?.addressToCheck !== undefined) touched.add(each.addressToCheck);
+      }
       this.#replace(key, announcement);
-      for (const address of announcement?.addresses ?? []) touched.add(address);
     }
     const upsert: AddressRow[] = [];
     const remove: string[] = [];
     const done = new Set<string>();
     for (const start of touched) {
       if (done.has(start)) continue;
-      if (!this.#servicesByAddress.has(start)) {
-        if (this.#rows.delete(start)) remove.push(start);
-        continue;
-      }
-      for (const row of this.#groupRows(start, done)) {
+      const isInGroup = this.#servicesByAddress.has(start);
+      const rows = isInGroup ? this.#groupRows(start, done) : this.#rowsToCheck(start);
+      if (rows.length === 0 && this.#rows.delete(start)) remove.push(start);
+      for (const row of rows) {
         if (isSameExcept(this.#rows.get(row.address), row, "isReplaceable")) continue;
         this.#rows.set(row.address, row);
         upsert.push(row);
@@ -138,21 +145,35 @@ export class AddressTable {
   }
 
   #replace(key: string, announcement: Announcement | undefined): void {
-    for (const address of this.addressesOf(key)) {
-      const keys = this.#servicesByAddress.get(address);
+    for (const [index, address] of this.#entriesOf(this.#services.get(key))) {
+      const keys = index.get(address);
       keys?.delete(key);
-      if (keys?.size === 0) this.#servicesByAddress.delete(address);
+      if (keys?.size === 0) index.delete(address);
     }
-    if (announcement === undefined) {
-      this.#services.delete(key);
-      return;
+    if (announcement === undefined) this.#services.delete(key);
+    else this.#services.set(key, announcement);
+    for (const [index, address] of this.#entriesOf(announcement)) {
+      index.set(address, (index.get(address) ?? new Set<string>()).add(key));
     }
-    this.#services.set(key, announcement);
-    for (const address of announcement.addresses) {
-      const keys = this.#servicesByAddress.get(address);
-      if (keys === undefined) this.#servicesByAddress.set(address, new Set([key]));
-      else keys.add(key);
-    }
+  }
+
+  /** Each address of the announcement, with the index that it belongs in. */
+  *#entriesOf(
+    announcement: Announcement | undefined,
+  ): Iterable<[Map<string, Set<string>>, string]> {
+    const { addresses = [], addressToCheck } = announcement ?? {};
+    for (const address of addresses) yield [this.#servicesByAddress, address];
+    if (addressToCheck !== undefined) yield [this.#servicesByCheck, addressToCheck];
+  }
+
+  /** The row of the address if this node checks it. No other node is a candidate. */
+  #rowsToCheck(address: string): AddressRow[] {
+    const [key = ""] = this.#servicesByCheck.get(address) ?? [];
+    const announcement = this.#services.get(key);
+    if (announcement === undefined) return [];
+    const candidates = announcement.candidates.filter(({ node }) => node === this.#node);
+    const sample = this.#sampleOf(address);
+    return [{ address, group: address, candidates, sample, isReplaceable: true }];
   }
 
   /** Rows of the group that contains `start`. Adds all its addresses to `done`. */

@@ -6,7 +6,11 @@ import {
   PREFERRED_NODE,
   readServiceAnnotations,
 } from "../config/annotations.ts";
-import { assignedAt, hasReplaceableAddresses } from "../config/service-conditions.ts";
+import {
+  assignedAt,
+  gainedAddressOf,
+  hasReplaceableAddresses,
+} from "../config/service-conditions.ts";
 import {
   type EndpointSlice,
   keyOf,
@@ -24,6 +28,7 @@ import type { NodeInfo, ServiceInfo } from "./eligibility.ts";
 export function serviceInfo(service: Service): ServiceInfo {
   const key = keyOf(service);
   const sharesAddress = readServiceAnnotations(service.metadata).allowSharedIp !== undefined;
+  const gainedAddress = gainedAddressOf(service);
   const localTraffic = service.spec.externalTrafficPolicy === "Local";
   return {
     key,
@@ -38,6 +43,7 @@ export function serviceInfo(service: Service): ServiceInfo {
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
     ...(disablesConnectionTest(service.metadata) && { disablesConnectionTest: true }),
     ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) => nonEmpty(entry.ip)),
+    ...(gainedAddress !== undefined && { gainedAddress }),
     sample: sampleOf(service.spec),
     ...(hasReplaceableAddresses(service) && { isReplaceable: true }),
   };

@@ -1,17 +1,18 @@
-/** Reads the former addresses that a controller records in the conditions of Services. */
+/** Reads the former and gained addresses that the conditions of Services record. */
 
 import { expect, test } from "vitest";
 import { sharingConfig } from "../../controller/allocator/allocator-fake.ts";
 import { digestOf } from "../../controller/allocator/former-addresses.ts";
 import { originOf, recordedFormerOf } from "../../controller/reconcile/assignment-condition.ts";
+import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { readSamples } from "./samples.ts";
 
-const { serviceOnReplacement, serviceWithoutAddress } =
-  readSamples<Record<"serviceOnReplacement" | "serviceWithoutAddress", Service>>(
-    "next/objects.yaml",
-  );
+const { serviceOnReplacement, serviceWithoutAddress, serviceWithGainedAddress } =
+  readSamples<
+    Record<"serviceOnReplacement" | "serviceWithoutAddress" | "serviceWithGainedAddress", Service>
+  >("next/objects.yaml");
 
 test("reads the former addresses of a Service that has a replacement", () => {
   expect(originOf(serviceOnReplacement)).toBe("assigned");
@@ -26,4 +27,10 @@ test("recognizes the request for which a Service had its former address", () => 
   const addresses = [parseIpAddress("192.0.2.10")];
   const request = digestOf({ addresses, pool: "main", sharing: sharingConfig("key", "", []) });
   expect(recordedFormerOf(serviceWithoutAddress)).toEqual({ addresses, pool: "main", request });
+});
+
+test("reads a gained address beside a former one", () => {
+  expect(gainedAddressOf(serviceWithGainedAddress)).toBe("2001:db8::1");
+  expect(originOf(serviceWithGainedAddress)).toBe("assigned");
+  expect(recordedFormerOf(serviceWithGainedAddress)).toMatchObject({ pool: "main" });
 });

@@ -42,6 +42,7 @@ async function reconciledAfter(
     table: new AddressTable(),
     services: { get: () => service, list: () => [service] },
     nodeOfMetalLb: () => undefined,
+    leads: () => false,
     send: () => {},
     onReconciled: (keys) => reconciled.push(...keys),
   });

@@ -1,4 +1,4 @@
-# Services that are to get an address back, written by hand. The controller reads their messages.
+# Services whose conditions record a former or a gained address, written by hand.
 serviceOnReplacement:
   status:
     loadBalancer:
@@ -20,3 +20,15 @@ serviceWithoutAddress:
         message: >-
           The Service had 192.0.2.10 from pool "main" (request 648b152a), and gets that back if a
           pool allows it. 192.0.2.10 isn't in any IPAddressPool.
+serviceWithGainedAddress:
+  status:
+    loadBalancer:
+      ingress: [{ ip: 198.51.100.1, ipMode: VIP }, { ip: "2001:db8::1", ipMode: VIP }]
+    conditions:
+      - type: metallb.io/AddressAssigned
+        status: "True"
+        reason: Assigned
+        message: >-
+          198.51.100.1 and 2001:db8::1 from pool "second". 2001:db8::1 is new, and no node has
+          announced it yet. The Service had 192.0.2.10 from pool "main", and gets that back if a
+          pool allows it.
