@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { World } from "./world-fake.ts";
 
 const IPS = "metallb.io/loadBalancerIPs";
+const POOL = "metallb.io/address-pool";
 
 async function outcomeOf(annotations: Record<string, string>): Promise<unknown[]> {
   const world = new World();
@@ -18,6 +19,11 @@ test.each([
   [IPS, "10.0.0.5, fd00::5,\n", "ends with a comma"],
   [IPS, ",10.0.0.5", "starts with a comma"],
   [IPS, "10.0.0.5,,fd00::5", "two commas in a row"],
+  [POOL, "lan ", '"lan " (it ends with a space). Correct the annotation'],
+  [POOL, "lan,", '"lan," (it ends with a comma). Correct the annotation'],
+  [POOL, "LAN", `"LAN" (it isn't in lowercase). Correct the annotation`],
+  [POOL, "lan\n", '"lan\\n" (it contains U+000A, a line break)'],
+  [POOL, "my\u2013lan", '"my\\u2013lan" (it contains U+2013, an en dash'],
   [IPS, " ", "only spaces"],
   [IPS, "10.0.0.5\u200b", '"10.0.0.5\\u200b" (it contains U+200B, an invisible character)'],
 ])("%s: %j gets no IP", async (key, value, message) => {

@@ -1,5 +1,6 @@
 /** Checks the IPAddressPools. */
 
+import { hostBitsWarnings } from "../../config/ip-address-pool.ts";
 import { matchesAny } from "../../config/label-selector.ts";
 import { pageUrl } from "../../documentation.ts";
 import { isUsableForLayer2 } from "../../placement/eligibility.ts";
@@ -15,8 +16,9 @@ import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /**
- * Warns if there is no pool, if a pool is full, or if no advertisement includes a pool. Also passes
- * on the speakers' warnings about pools, for example that a pool contains a node's own address.
+ * Warns if there is no pool, if a pool is full or has a CIDR with host bits, or if no advertisement
+ * includes a pool. Also passes on the speakers' warnings about pools, for example that a pool
+ * contains a node's own address.
  */
 export function poolProblems(
   view: ClusterView,
@@ -32,7 +34,14 @@ export function poolProblems(
     const edit = shell`kubectl edit ipaddresspools.metallb.io ${pool.name}
       --namespace ${namespace}`;
     const inHelmValue = helmValueAdvice(view.snapshot.pools, pool.name);
-    const problems: Problem[] = [];
+    const problems = hostBitsOf(pool, view).map(({ message, nextStep }): Problem => ({
+      severity: "warning",
+      subject,
+      reason: "PoolHasHostBits",
+      message,
+      nextStep: nextStep + inHelmValue,
+      command: edit,
+    }));
     // A pool without autoAssign often has exactly one address for each Service that it's meant for,
     // so it may be full on purpose.
     const isForAll = config.pools.get(pool.name)?.autoAssign !== false;
@@ -69,6 +78,15 @@ export function poolProblems(
     }
     return problems;
   });
+}
+
+/** The warning about the pool's first CIDR with host bits, if it has one. */
+function hostBitsOf(
+  { name }: PoolReport,
+  { snapshot }: ClusterView,
+): ReturnType<typeof hostBitsWarnings> {
+  const resource = snapshot.pools.find(({ metadata }) => metadata.name === name);
+  return resource === undefined ? [] : hostBitsWarnings(resource).slice(0, 1);
 }
 
 /**

@@ -396,6 +396,15 @@ describe("problems", () => {
     ]);
   });
 
+  test("names the real range of a CIDR with host bits", () => {
+    const pools = [resource("lan", { addresses: ["10.0.0.240/24"] })];
+    const { problems } = explainCluster(snapshotWith({ pools }));
+    expect(problems.find(({ reason }) => reason === "PoolHasHostBits")).toMatchObject({
+      severity: "warning",
+      message: "10.0.0.240/24 has host bits, so it means all of 10.0.0.0-10.0.0.255.",
+    });
+  });
+
   test("names the typing mistake in a preferred node", () => {
     const annotations = { "metallb.io/preferred-node": "node1 " };
     const services = [service("web", "10.0.0.1", { annotations })];
