@@ -30,8 +30,7 @@ const LAYERS: Record<string, string[][]> = {
     ["", "helm-test/", "scenarios/"],
     ["assignment/", "down-nodes/", "installation/", "leader-election/", "webhook/"],
     ["status/"],
-    ["reconcile/"],
-    ["allocator/", "flags.ts"],
+    ["flags.ts"],
   ],
   cli: [
     ["", "page/browser/page.tsx"],
@@ -45,13 +44,15 @@ const LAYERS: Record<string, string[][]> = {
   lib: [
     ["diagnosis/summary/"],
     ["diagnosis/checks/"],
+    ["diagnosis/prediction/"],
     ["diagnosis/reports/"],
     ["diagnosis/planning/"],
     ["diagnosis/view/"],
     ["diagnosis/reachability/"],
     ["diagnosis/cluster/"],
     ["diagnosis/"],
-    ["status/", "server/"],
+    ["assignment/"],
+    ["allocator/", "status/", "server/"],
     ["placement/", "kube/", "kube/transport/", "kube/fake/"],
     ["config/bgp/", "kube/client.ts", "kube/metallb-pods.ts"],
     ["config/"],
@@ -97,13 +98,13 @@ const SYSTEM: Ban = {
 };
 
 const PURE = [
+  "lib/allocator/",
+  "lib/assignment/",
   "lib/config/",
   "lib/diagnosis/",
   "lib/net/",
   "lib/placement/",
   "lib/status/",
-  "controller/allocator/",
-  "controller/reconcile/",
   "speaker/bfd/",
   "speaker/bgp/",
   "speaker/election/",

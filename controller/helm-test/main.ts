@@ -4,6 +4,7 @@
  * running, because the conditions can then be stale.
  */
 
+import { conditionOf } from "../../lib/assignment/conditions.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { pods, type Service, services } from "../../lib/kube/objects.ts";
@@ -13,7 +14,6 @@ import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
 import { exit, ignoreDebugSignal, printOut } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { isReady, heraldPodsOf } from "../../lib/status/herald-pods.ts";
-import { conditionOf } from "../reconcile/conditions.ts";
 
 /** How long to wait for Services that no node has announced yet (milliseconds). */
 const TIMEOUT_MS = 60_000;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
+import { statusPatch } from "../../lib/assignment/service-status.ts";
 import {
   ADDRESS_ASSIGNED,
   ANNOUNCED,
   wasNeverAnnounced,
 } from "../../lib/config/service-conditions.ts";
 import type { Condition, Service } from "../../lib/kube/objects.ts";
-import { statusPatch } from "../reconcile/service-status.ts";
 import { announcedPatch } from "./announced-condition.ts";
 
 const TIMES = ["2026-01-01T00:00:00Z", "2026-01-01T00:00:01Z", "2026-01-01T02:00:00Z"];

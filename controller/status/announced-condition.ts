@@ -3,6 +3,13 @@
  * docs/reference/conditions-and-events.md lists all reasons.
  */
 
+import {
+  clipMessage,
+  conditionOf,
+  type NewCondition,
+  withAnnouncedTime,
+  withCondition,
+} from "../../lib/assignment/conditions.ts";
 import { ANNOUNCED, wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 import {
   isScaledToZero,
@@ -10,13 +17,6 @@ import {
   type UnreachableReason,
 } from "../../lib/diagnosis/reachability/result.ts";
 import type { Condition, EventBody, Service } from "../../lib/kube/objects.ts";
-import {
-  clipMessage,
-  conditionOf,
-  type NewCondition,
-  withAnnouncedTime,
-  withCondition,
-} from "../reconcile/conditions.ts";
 
 /** Debounce time of the condition (milliseconds), so that a failover causes one write. */
 export const SETTLE_MS = 1_500;

@@ -3,11 +3,11 @@
  * active reports what the previous one did, and an alert continues.
  */
 import { Gauge, type Registry } from "@prometheus-io/client";
+import { conditionOf } from "../../lib/assignment/conditions.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { keyOf, type Service } from "../../lib/kube/objects.ts";
 import { nonEmpty } from "../../lib/non-empty.ts";
-import { conditionOf } from "../reconcile/conditions.ts";
 
 /** Where the metrics about Services get their data at each scrape. */
 export interface ServiceMetricsOptions {

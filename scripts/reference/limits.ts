@@ -1,7 +1,7 @@
 /** The table of docs/reference/limits.md, from the constants that enforce the limits. */
 
-import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
 import { WEBHOOK_LIMITS } from "../../controller/webhook/port-limits.ts";
+import { MAX_CONDITION_MESSAGE } from "../../lib/assignment/conditions.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
 import { EVENT_BURST, EVENT_REFILL_MS } from "../../lib/kube/event-recorder.ts";
 import { MAX_REPORTS } from "../../lib/status/speaker-status.ts";

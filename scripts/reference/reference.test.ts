@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { describe, expect, test } from "vitest";
-import type { RefusalReason } from "../../controller/allocator/allocation.ts";
+import type { RefusalReason } from "../../lib/allocator/allocation.ts";
 import { ANNOTATIONS_READ } from "../../lib/config/annotations.ts";
 import { referencePages, upToDate } from "./main.ts";
 import { VALUE_NAMES_FILE, valueNames, valueRows, VALUES_FILE } from "./values.ts";

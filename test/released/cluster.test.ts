@@ -2,8 +2,8 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { herald } from "../../cli/command-fake.ts";
-import { originOf } from "../../controller/reconcile/assignment-condition.ts";
 import { World } from "../../controller/scenarios/world-fake.ts";
+import { originOf } from "../../lib/assignment/assignment-condition.ts";
 import type { SnapshotLists } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { ipAddressPools, services } from "../../lib/kube/objects.ts";
 import { objectName } from "../../speaker/main-thread/status/writers/status-objects.ts";

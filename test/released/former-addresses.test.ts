@@ -1,9 +1,9 @@
 /** Reads the former and gained addresses that the conditions of Services record. */
 
 import { expect, test } from "vitest";
-import { sharingConfig } from "../../controller/allocator/allocator-fake.ts";
-import { digestOf } from "../../controller/allocator/former-addresses.ts";
-import { originOf, recordedFormerOf } from "../../controller/reconcile/assignment-condition.ts";
+import { sharingConfig } from "../../lib/allocator/allocator-fake.ts";
+import { digestOf } from "../../lib/allocator/former-addresses.ts";
+import { originOf, recordedFormerOf } from "../../lib/assignment/assignment-condition.ts";
 import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";

@@ -11,8 +11,8 @@ import {
 import { Layer2Addresses } from "../../controller/installation/layer2-addresses.ts";
 import { ensureMemberlistSecret } from "../../controller/installation/memberlist-secret.ts";
 import { LeaderElector, LEASE_NAME } from "../../controller/leader-election/lease.ts";
-import { originOf } from "../../controller/reconcile/assignment-condition.ts";
 import { publishCertificate } from "../../controller/webhook/certificate-secret.ts";
+import { originOf } from "../../lib/assignment/assignment-condition.ts";
 import { allocatedFromPoolOf } from "../../lib/config/annotations.ts";
 import { wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 import type { KubeDependencies } from "../../lib/kube/dependencies.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { LabelSelector, Pool, ServiceAllocation } from "../../lib/config/config.ts";
+import type { LabelSelector, Pool, ServiceAllocation } from "../config/config.ts";
 import { poolAdmits } from "./pool-access.ts";
 
 function selector(labels: Record<string, string>): LabelSelector {

@@ -1,21 +1,17 @@
 /** What a Service requests, read from its spec and annotations. Pure. */
+
+import type { AllocationRequest, AddressConstraints } from "../allocator/allocation.ts";
+import { addressList } from "../allocator/refusals.ts";
 import {
   ANNOTATION_PREFIX,
   LOAD_BALANCER_IPS,
   readServiceAnnotations,
-} from "../../lib/config/annotations.ts";
-import type { Labels } from "../../lib/config/config.ts";
-import { messageOf } from "../../lib/error-message.ts";
-import { keyOf, namespacedNameOf, type Service } from "../../lib/kube/objects.ts";
-import {
-  familyOf,
-  type IpAddress,
-  type IpFamily,
-  parseIpAddress,
-} from "../../lib/net/ip-address.ts";
-import { nonEmpty } from "../../lib/non-empty.ts";
-import type { AllocationRequest, AddressConstraints } from "../allocator/allocation.ts";
-import { addressList } from "../allocator/refusals.ts";
+} from "../config/annotations.ts";
+import type { Labels } from "../config/config.ts";
+import { messageOf } from "../error-message.ts";
+import { keyOf, namespacedNameOf, type Service } from "../kube/objects.ts";
+import { familyOf, type IpAddress, type IpFamily, parseIpAddress } from "../net/ip-address.ts";
+import { nonEmpty } from "../non-empty.ts";
 import { poolAdmits } from "./pool-access.ts";
 
 /** Whether a Service wants addresses from Herald, and if so, which ones. */

@@ -1,5 +1,5 @@
 /** Addresses that conflict detection (RFC 5227) found in use. They are assigned last. */
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../net/ip-address.ts";
 
 /**
  * The maximum number of avoided addresses for one MAC address, and in all. Without limits, a faulty

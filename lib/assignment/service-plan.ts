@@ -5,27 +5,28 @@
  * Planning a second time gives the same plan, for example after a failed patch. The events follow
  * from the difference between the Service's actual and desired status.
  */
+
+import type { Decision, KnownRequest } from "../allocator/allocation.ts";
+import type { Allocator } from "../allocator/allocator.ts";
+import type { DecisionContext } from "../allocator/decide.ts";
 import {
   readServiceAnnotations,
   ANNOTATION_PREFIX,
   LEGACY_ANNOTATION_PREFIX,
   unknownAnnotationWarning,
-} from "../../lib/config/annotations.ts";
+} from "../config/annotations.ts";
 import {
   ADDRESS_ASSIGNED,
   gainedAddressOf,
   hasReplaceableAddresses,
-} from "../../lib/config/service-conditions.ts";
-import { type EventBody, keyOf, type Service } from "../../lib/kube/objects.ts";
+} from "../config/service-conditions.ts";
+import { type EventBody, keyOf, type Service } from "../kube/objects.ts";
 import {
   formatIpAddress,
   includesAddress,
   type IpAddress,
   tryParseIpAddress,
-} from "../../lib/net/ip-address.ts";
-import type { Decision, KnownRequest } from "../allocator/allocation.ts";
-import type { Allocator } from "../allocator/allocator.ts";
-import type { DecisionContext } from "../allocator/decide.ts";
+} from "../net/ip-address.ts";
 import { assignmentCondition } from "./assignment-condition.ts";
 import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
 import type { ServiceRequest } from "./service-request.ts";

@@ -2,13 +2,9 @@
  * Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md
  * lists all reasons.
  */
-import {
-  ADDRESS_ASSIGNED,
-  ANNOUNCED,
-  wasNeverAnnounced,
-} from "../../lib/config/service-conditions.ts";
-import type { Condition } from "../../lib/kube/objects.ts";
-import { isSameExcept } from "../../lib/same-fields.ts";
+import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../config/service-conditions.ts";
+import type { Condition } from "../kube/objects.ts";
+import { isSameExcept } from "../same-fields.ts";
 
 /** A condition without its `lastTransitionTime`. */
 export type NewCondition = Omit<Condition, "lastTransitionTime">;

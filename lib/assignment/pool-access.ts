@@ -1,7 +1,7 @@
 /** Which Services a pool's serviceAllocation includes. */
-import type { Labels, Pool } from "../../lib/config/config.ts";
-import { matchesAny } from "../../lib/config/label-selector.ts";
-import type { Namespace } from "../../lib/kube/objects.ts";
+import type { Labels, Pool } from "../config/config.ts";
+import { matchesAny } from "../config/label-selector.ts";
+import type { Namespace } from "../kube/objects.ts";
 
 /** The properties of a Service that a pool's serviceAllocation selects by. */
 export interface LabeledService {

@@ -5,15 +5,11 @@
  * wording of what is parsed here must stay the same.
  */
 
-import {
-  ADDRESS_ASSIGNED,
-  GAINED_SENTENCE,
-  gainedSentence,
-} from "../../lib/config/service-conditions.ts";
-import type { Service } from "../../lib/kube/objects.ts";
-import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationChange, FormerAddresses } from "../allocator/allocation.ts";
 import { addressList, OBJECT_NAME } from "../allocator/refusals.ts";
+import { ADDRESS_ASSIGNED, GAINED_SENTENCE, gainedSentence } from "../config/service-conditions.ts";
+import type { Service } from "../kube/objects.ts";
+import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../net/ip-address.ts";
 import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
 import { statusAddresses } from "./service-status.ts";
 

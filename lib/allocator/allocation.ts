@@ -1,7 +1,7 @@
 /** Requests to the allocator, and their results. */
-import type { Pool } from "../../lib/config/config.ts";
-import { type IpAddress, type IpFamily, sameAddresses } from "../../lib/net/ip-address.ts";
-import { isSameExcept } from "../../lib/same-fields.ts";
+import type { Pool } from "../config/config.ts";
+import { type IpAddress, type IpFamily, sameAddresses } from "../net/ip-address.ts";
+import { isSameExcept } from "../same-fields.ts";
 import type { SharingConfig } from "./sharing.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** The pools of one configuration, with a lookup from an address to its pool. */
-import type { Pool } from "../../lib/config/config.ts";
-import { includesAddress, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
+import type { Pool } from "../config/config.ts";
+import { includesAddress, type IpAddress, type IpFamily } from "../net/ip-address.ts";
 import type { Allocation } from "./allocation.ts";
 import { PoolRange } from "./pool-range.ts";
 

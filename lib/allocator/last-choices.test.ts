@@ -1,7 +1,7 @@
 /** What a Service gets when its first choice is taken, and what a refusal tells its user. */
 import { describe, expect, test } from "vitest";
-import { parseConfig } from "../../lib/config/parse-config.ts";
-import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { parseConfig } from "../config/parse-config.ts";
+import { formatIpAddress, parseIpAddress } from "../net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
 import { allocate, keep, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";

@@ -2,7 +2,7 @@
  * Tracks for each address which Services have it, or are still releasing it. It also keeps the
  * pools' counts of addresses in use up to date.
  */
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../net/ip-address.ts";
 import { PoolSet } from "./pool-set.ts";
 import { ServicesOnAddress, type SharingConflict, type SharingConfig } from "./sharing.ts";
 

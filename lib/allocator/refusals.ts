@@ -2,10 +2,10 @@
  * The messages for a Service whose request for an IP address is refused. Each says what happened,
  * why, and what the user can do.
  */
-import { mistakeInLowercaseName } from "../../lib/config/annotations.ts";
-import type { Pool } from "../../lib/config/config.ts";
-import { formatIpAddress, type IpAddress, rangeContains } from "../../lib/net/ip-address.ts";
-import { quoteVisibly } from "../../lib/typing-mistakes.ts";
+import { mistakeInLowercaseName } from "../config/annotations.ts";
+import type { Pool } from "../config/config.ts";
+import { formatIpAddress, type IpAddress, rangeContains } from "../net/ip-address.ts";
+import { quoteVisibly } from "../typing-mistakes.ts";
 import type { AllocationRequest, Refusal, RefusalReason } from "./allocation.ts";
 import type { ServicesOnAddress, SharingConflict, SharingConfig } from "./sharing.ts";
 

@@ -1,5 +1,5 @@
 /** A two-way index between IP addresses and the Services or Nodes with them. */
-import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress } from "../net/ip-address.ts";
 
 /**
  * The addresses of each user, and the users of each address. A user is a Service

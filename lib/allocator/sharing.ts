@@ -4,7 +4,7 @@
  * backend, which means that the same nodes take their traffic. The reason is that many users give
  * all of their Services one key.
  */
-import { isSameExcept } from "../../lib/same-fields.ts";
+import { isSameExcept } from "../same-fields.ts";
 
 /** What decides whom a Service can share its addresses with. Only Services with a key have one. */
 export interface SharingConfig {

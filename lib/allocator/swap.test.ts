@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseConfig } from "../../lib/config/parse-config.ts";
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { parseConfig } from "../config/parse-config.ts";
+import { parseIpAddress } from "../net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
 import { allocate, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";

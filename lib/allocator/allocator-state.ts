@@ -1,6 +1,6 @@
 /** The state of the allocator: everything that has, uses, or wants addresses. */
-import type { Pool } from "../../lib/config/config.ts";
-import { compareIpAddresses, type IpAddress } from "../../lib/net/ip-address.ts";
+import type { Pool } from "../config/config.ts";
+import { compareIpAddresses, type IpAddress } from "../net/ip-address.ts";
 import { AddressIndex } from "./address-index.ts";
 import { AddressUsage } from "./address-usage.ts";
 import type { Allocation, FormerAddresses } from "./allocation.ts";

@@ -9,9 +9,9 @@
  * status. The Service is *releasing* the address until `free` is called with a status that lacks
  * it. Without this rule, two Services could have one address in their statuses.
  */
-import type { Pool } from "../../lib/config/config.ts";
-import { includesAddress, type IpAddress, sameAddresses } from "../../lib/net/ip-address.ts";
-import { isSameExcept } from "../../lib/same-fields.ts";
+import type { Pool } from "../config/config.ts";
+import { includesAddress, type IpAddress, sameAddresses } from "../net/ip-address.ts";
+import { isSameExcept } from "../same-fields.ts";
 import type {
   AdoptOptions,
   AllocationChange,

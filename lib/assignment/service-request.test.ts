@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { Service } from "../../lib/kube/objects.ts";
-import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import type { Service } from "../kube/objects.ts";
+import { formatIpAddress } from "../net/ip-address.ts";
 import { readServiceRequest } from "./service-request.ts";
 
 /** The requested addresses, or why they can't be read. */

@@ -1,12 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Pool } from "../../lib/config/config.ts";
-import {
-  formatIpAddress,
-  type IpFamily,
-  parseIpAddress,
-  parseIpRange,
-} from "../../lib/net/ip-address.ts";
+import type { Pool } from "../config/config.ts";
+import { formatIpAddress, type IpFamily, parseIpAddress, parseIpRange } from "../net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
 import { allocate, keep } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { allocate } from "../../lib/allocator/allocator-fake.ts";
+import { Allocator } from "../../lib/allocator/allocator.ts";
 import type { Pool } from "../../lib/config/config.ts";
 import { parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
-import { allocate } from "../allocator/allocator-fake.ts";
-import { Allocator } from "../allocator/allocator.ts";
 import { oneAddress } from "../scenarios/world-fake.ts";
 import { poolStatusPatch } from "./pool-status.ts";
 

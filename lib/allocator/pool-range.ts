@@ -2,9 +2,9 @@
  * One range of a pool. It finds its lowest free address without walking the range, which may be a
  * /8 or a /64. With `avoidBuggyIPs`, it skips IPv4 addresses that end in .0 or .255.
  */
-import type { Pool } from "../../lib/config/config.ts";
-import { invariant } from "../../lib/invariant.ts";
-import type { IpAddress, IpFamily, IpRange } from "../../lib/net/ip-address.ts";
+import type { Pool } from "../config/config.ts";
+import { invariant } from "../invariant.ts";
+import type { IpAddress, IpFamily, IpRange } from "../net/ip-address.ts";
 
 /** One entry of a pool's `spec.addresses`, with the state to find its lowest free address. */
 export class PoolRange {

@@ -2,20 +2,20 @@
  * The difference between the status of a Service and the status that it should have, as one patch.
  * Pure.
  */
-import { IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
+import { IP_ALLOCATED_FROM_POOL } from "../config/annotations.ts";
 import {
   ADDRESS_ASSIGNED,
   ANNOUNCED,
   assignedAt,
   wasNeverAnnounced,
-} from "../../lib/config/service-conditions.ts";
-import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
+} from "../config/service-conditions.ts";
+import type { Condition, LoadBalancerIngress, Service } from "../kube/objects.ts";
 import {
   formatIpAddress,
   includesAddress,
   type IpAddress,
   tryParseIpAddress,
-} from "../../lib/net/ip-address.ts";
+} from "../net/ip-address.ts";
 import { conditionOf, type NewCondition, withAnnouncedTime, withCondition } from "./conditions.ts";
 
 /**

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Pool } from "../../lib/config/config.ts";
+import type { Pool } from "../config/config.ts";
 import {
   formatIpAddress,
   type IpAddress,
   parseIpAddress,
   parseIpRange,
-} from "../../lib/net/ip-address.ts";
+} from "../net/ip-address.ts";
 import { allocate, keep, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
 import type { SharingConfig } from "./sharing.ts";

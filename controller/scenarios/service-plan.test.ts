@@ -1,11 +1,11 @@
-/** The events and the patch of one Service. controller/scenarios/ tests which addresses it gets. */
+/** The events and the patch of one Service. Other scenarios test which addresses it gets. */
 import { expect, test } from "vitest";
+import { Allocator } from "../../lib/allocator/allocator.ts";
+import { decideService, planService } from "../../lib/assignment/service-plan.ts";
+import { readServiceRequest } from "../../lib/assignment/service-request.ts";
+import { removalPatch } from "../../lib/assignment/service-status.ts";
 import type { Service } from "../../lib/kube/objects.ts";
-import { Allocator } from "../allocator/allocator.ts";
-import { ANNOTATION, DUAL_STACK, oneAddress } from "../scenarios/world-fake.ts";
-import { decideService, planService } from "./service-plan.ts";
-import { readServiceRequest } from "./service-request.ts";
-import { removalPatch } from "./service-status.ts";
+import { ANNOTATION, DUAL_STACK, oneAddress } from "./world-fake.ts";
 
 test("an event names the second address of a Service when it arrives", async () => {
   const world = oneAddress();

@@ -1,10 +1,11 @@
 /** The status of an IPAddressPool: four counters and the condition `Valid`. Pure. */
+
+import type { Allocator } from "../../lib/allocator/allocator.ts";
+import { clipMessage, type NewCondition, withCondition } from "../../lib/assignment/conditions.ts";
 import { VALID } from "../../lib/config/check-each.ts";
 import type { FieldError, Pool } from "../../lib/config/config.ts";
 import type { Condition, CustomResource } from "../../lib/kube/objects.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
-import type { Allocator } from "../allocator/allocator.ts";
-import { clipMessage, type NewCondition, withCondition } from "./conditions.ts";
 
 /** What the status of a pool is computed from. */
 export interface PoolView {

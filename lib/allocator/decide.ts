@@ -1,5 +1,5 @@
 /** Decides which addresses a Service should have. Changes nothing. */
-import { includesAddress, type IpAddress } from "../../lib/net/ip-address.ts";
+import { includesAddress, type IpAddress } from "../net/ip-address.ts";
 import type {
   AllocationRequest,
   Decision,

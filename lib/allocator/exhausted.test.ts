@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Pool } from "../../lib/config/config.ts";
-import { parseIpRange } from "../../lib/net/ip-address.ts";
+import type { Pool } from "../config/config.ts";
+import { parseIpRange } from "../net/ip-address.ts";
 import type { AllocationRequest, Allocation, Refusal } from "./allocation.ts";
 import { allocate, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";

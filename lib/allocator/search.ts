@@ -6,8 +6,8 @@
  * (docs/contributing/address-assignment.md). In a pool, ranges are tried in the order of the spec,
  * and the lowest address comes first.
  */
-import type { Pool } from "../../lib/config/config.ts";
-import { invariant } from "../../lib/invariant.ts";
+import type { Pool } from "../config/config.ts";
+import { invariant } from "../invariant.ts";
 import {
   compareIpAddresses,
   includesAddress,
@@ -15,7 +15,7 @@ import {
   type IpFamily,
   rangeContains,
   sameAddresses,
-} from "../../lib/net/ip-address.ts";
+} from "../net/ip-address.ts";
 import {
   type AllocationRequest,
   hasFamilies,

@@ -9,7 +9,7 @@ import {
   includesAddress,
   type IpAddress,
   sameAddresses,
-} from "../../lib/net/ip-address.ts";
+} from "../net/ip-address.ts";
 import type {
   Allocation,
   AllocationRequest,
