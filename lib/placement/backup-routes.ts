@@ -161,3 +161,8 @@ function backupRoute(route: Route, handicap: Handicap, cannotForward: boolean): 
     ...(isTerminating && { isTerminating }),
   };
 }
+
+/** 0 for a normal route, and above 0 for a backup route. Routers use the lowest level. */
+export function backupLevelOf({ asPathPrepend, isTerminating = false }: Route): number {
+  return 2 * Math.max(0, asPathPrepend - MAX_AS_PATH_PREPEND) + Number(isTerminating);
+}

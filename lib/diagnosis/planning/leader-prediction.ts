@@ -32,17 +32,25 @@ export function electedNode(row: Group, cluster: ClusterInfo, except?: string): 
 
 /**
  * Predicts which node ends up with the group if `leader` leads it now: `leader` itself, or a node
- * with a higher priority that preempts it.
+ * with a higher priority that preempts it. Undefined if no node can take it.
  */
-export function leaderAfterPreemption(
+export function predictedLeader(
   row: Group,
   cluster: ClusterInfo,
-  leader: string,
+  leader: string | undefined,
 ): string | undefined {
-  const { ready } = cluster.parts.speakers;
-  // A leader keeps its VIPs while its speaker restarts.
-  const candidates = row.candidates.filter(({ node }) => node === leader || ready.has(node));
+  const candidates = row.candidates.filter(({ node }) => canLead(node, cluster, leader));
   return firstOf({ ...row, candidates }, cluster, leader);
+}
+
+/** Whether `predictedLeader` finds a node. It's much faster. */
+export function hasLeader(row: Group, cluster: ClusterInfo, leader: string | undefined): boolean {
+  return row.candidates.some(({ node }) => canLead(node, cluster, leader));
+}
+
+function canLead(node: string, { parts }: ClusterInfo, leader: string | undefined): boolean {
+  // A leader keeps its VIPs while its speaker restarts.
+  return node === leader || parts.speakers.ready.has(node);
 }
 
 function firstOf(

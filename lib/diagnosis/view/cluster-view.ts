@@ -1,6 +1,6 @@
 /** A snapshot, parsed and indexed once for all reports and checks. */
 import { compareText } from "../../compare-text.ts";
-import { parseBgp } from "../../config/bgp/parse-bgp.ts";
+import { type BgpResources, parseBgp } from "../../config/bgp/parse-bgp.ts";
 import type { FieldError } from "../../config/config.ts";
 import { parseConfig } from "../../config/parse-config.ts";
 import { keyOf, type Service } from "../../kube/objects.ts";
@@ -16,7 +16,7 @@ import {
   reportsOf,
   unreachableNodesOf,
 } from "../../status/down-nodes.ts";
-import { speakerSummaryOf } from "../../status/herald-pods.ts";
+import { type SpeakerSummary, speakerSummaryOf } from "../../status/herald-pods.ts";
 import { leaderAmong, unreachableReportCounterOf } from "../../status/leader.ts";
 import {
   leaderStatus,
@@ -86,14 +86,42 @@ const UNKNOWN_SESSION = {
   lastError: undefined,
 };
 
-/** Parses and indexes the objects of a snapshot. */
-export function viewOf(snapshot: Snapshot): ClusterView {
-  const nodes = snapshot.nodes.map(nodeInfo);
-  const { notReady, speakers, downNodes, unreachableNodes } = livenessOf(snapshot);
-  const config = parseConfig(snapshot);
+/** Speakers that don't run yet, or not now. */
+export interface AssumedSpeakers {
+  /** The nodes that have a ready speaker. */
+  readonly nodes: Iterable<string>;
+  readonly settings: SpeakerSummary["settings"];
+}
+
+/**
+ * The view of the cluster as it would be with these speakers, which have just started. Herald's
+ * real pods and all statuses are ignored.
+ */
+export function viewWithSpeakers(snapshot: Snapshot, assumed: AssumedSpeakers): ClusterView {
+  const statuses = { l2Statuses: [], bgpStatuses: [], bgpSessions: [], speakerStatuses: [] };
+  const nodes = new Set(assumed.nodes);
+  const speakers = { ready: nodes, all: nodes, settings: assumed.settings };
+  return viewOf({ ...snapshot, ...statuses }, speakers);
+}
+
+/** The resources from which the speakers read their BGP configuration. */
+export function bgpResourcesOf(snapshot: Snapshot): BgpResources {
   const { bgpPeers, bgpAdvertisements, communities, bfdProfiles, pools } = snapshot;
+  return { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools };
+}
+
+/**
+ * Parses and indexes the objects of a snapshot.
+ *
+ * @param assumed replaces what the snapshot says about the speakers
+ */
+export function viewOf(snapshot: Snapshot, assumed: Partial<SpeakerSummary> = {}): ClusterView {
+  const nodes = snapshot.nodes.map(nodeInfo);
+  const { notReady, speakers: actual, downNodes, unreachableNodes } = livenessOf(snapshot);
+  const speakers = { ...actual, ...assumed };
+  const config = parseConfig(snapshot);
   const bgp = parseBgp(
-    { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools },
+    bgpResourcesOf(snapshot),
     nodes.map(({ labels }) => labels),
   );
   const leaders = leaderStatusesOf(snapshot, { speakers, notReady });
