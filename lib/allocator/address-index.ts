@@ -32,15 +32,21 @@ export class AddressIndex {
   }
 
   usersOf(address: IpAddress): IteratorObject<string> {
-    return (this.#byAddress.get(formatIpAddress(address))?.users ?? []).values();
+    return (this.#find(address) ?? []).values();
   }
 
   has(address: IpAddress): boolean {
-    return this.#byAddress.has(formatIpAddress(address));
+    return this.#find(address) !== undefined;
   }
 
   /** All addresses that have at least one user. */
   list(): IteratorObject<IpAddress> {
     return this.#byAddress.values().map(({ address }) => address);
+  }
+
+  #find(address: IpAddress): ReadonlySet<string> | undefined {
+    // Most indexes are empty, and each assignment asks them many times. Formatting is the cost.
+    if (this.#byAddress.size === 0) return undefined;
+    return this.#byAddress.get(formatIpAddress(address))?.users;
   }
 }

@@ -133,6 +133,8 @@ export class Allocator {
     if (former !== undefined) state.former.set(service, former);
     else if (!state.former.delete(service)) return;
     const lost = without(former?.addresses ?? [], this.allocations.get(service)?.addresses ?? []);
+    // The index keeps the order of the losses, in which other Services get these addresses.
+    if (sameAddresses(state.lost.addressesOf(service), lost)) return;
     for (const address of without(state.lost.replace(service, lost), lost)) {
       this.pools.rangeOf(address)?.reconsider(address.value);
     }
