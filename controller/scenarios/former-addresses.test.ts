@@ -208,12 +208,13 @@ describe.each([false, true])("with restarts: %s", (restarts) => {
 
   test("a Service gets nothing back after it has had another type for a moment", async () => {
     const world = await withShop();
-    await world.lan("fd00::1/128");
+    await world.lan(TYPO);
+    // In the quiet period after an edit, a Service that has an IP isn't reconciled.
     for (const type of ["ClusterIP", "LoadBalancer"] as const) {
       world.change("shop", ({ spec }) => (spec.type = type));
     }
-    await world.lan(RANGE);
-    expect(world.ip("shop")).toBe("10.0.0.1");
+    await world.lan([RANGE, TYPO]);
+    expect(world.ip("shop")).toBe("10.0.9.1");
   });
 
   test("a Service that moves by its own request leaves an ordinary IP behind", async () => {
