@@ -33,10 +33,20 @@ export function poolAdmits(pool: Pool, client: LabeledService): boolean {
  * a pool admits no new Service, but takes no address. MetalLB ignores such selectors, so a typo in
  * them can go unnoticed for years.
  */
-export function selectsNoNamespace(pool: Pool, all: readonly Namespace[]): boolean {
+function selectsNoNamespace(pool: Pool, all: readonly Namespace[]): boolean {
   const { namespaces = [], namespaceSelectors = [] } = pool.serviceAllocation ?? {};
   if (namespaces.length > 0 || namespaceSelectors.length === 0) return false;
   return !all.some(({ metadata }) => matchesAny(namespaceSelectors, metadata.labels));
+}
+
+/** The names of the pools that select none of these namespaces. */
+export function poolsWithoutNamespace(
+  pools: Iterable<Pool>,
+  all: readonly Namespace[],
+): Set<string> {
+  return new Set(
+    [...pools].filter((pool) => selectsNoNamespace(pool, all)).map(({ name }) => name),
+  );
 }
 
 /**

@@ -67,7 +67,7 @@ export interface ServicePlan {
 }
 
 /** Why a Service has no address, or not the one that it requests. */
-interface Problem {
+export interface Problem {
   readonly reason: string;
   readonly message: string;
   /** The reason of the event, as in MetalLB. */
@@ -176,7 +176,8 @@ export function planService(
   return { patch, events };
 }
 
-function problemOf({ parsed, refusal, grace }: ServiceDecision): Problem | undefined {
+/** Why the Service doesn't get what it requests. Undefined if it does. */
+export function problemOf({ parsed, refusal, grace }: ServiceDecision): Problem | undefined {
   if (parsed.kind === "impossible") return { ...parsed, event: IMPOSSIBLE_EVENTS[parsed.reason] };
   const problem: Problem | undefined =
     parsed.kind === "unreadable"

@@ -184,3 +184,21 @@ function assignmentTime(
   const isAdopted = addresses.length > 0 && assignedAt(service) === undefined;
   return isAdopted ? service.metadata.creationTimestamp : undefined;
 }
+
+/** The Service as the API server stores it after the patch. */
+export function withStatusPatch(service: Service, patch: ServiceStatusPatch): Service {
+  const { loadBalancer, conditions = service.status?.conditions } = patch.status;
+  const { ingress } = loadBalancer ?? service.status?.loadBalancer ?? {};
+  const annotations = Object.entries({
+    ...service.metadata.annotations,
+    ...patch.metadata.annotations,
+  }).filter((entry): entry is [string, string] => entry[1] !== null);
+  return {
+    ...service,
+    metadata: { ...service.metadata, annotations: Object.fromEntries(annotations) },
+    status: {
+      loadBalancer: { ingress: [...(ingress ?? [])] },
+      conditions: [...(conditions ?? [])],
+    },
+  };
+}
