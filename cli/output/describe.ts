@@ -1,4 +1,5 @@
 /** How findings, states, and times read in the output of several commands. */
+import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import type { Problem } from "../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import type { Finding } from "../../lib/diagnosis/summary/findings.ts";
@@ -61,12 +62,22 @@ export function describeScope(services: readonly ServiceReport[], isFresh = fals
  * command.
  */
 export function describeFinding(finding: Finding): Block[] {
+  return describeWith(finding, describeAffected(finding));
+}
+
+/** Shows an effect of a change in the same form as a finding. */
+export function describeEffect(effect: Effect): Block[] {
+  return describeWith(effect, []);
+}
+
+function describeWith(finding: Effect, details: readonly string[]): Block[] {
   const { severity, subject, reason, message, nextStep } = finding;
+  const tone = severity === "note" ? "faint" : severity;
   const title = toned("strong", `${subject.kind} ${nameOf(subject)}: ${reason}`);
   return [
-    paragraph([toned(severity, severity.toUpperCase()), "  ", title]),
+    paragraph([toned(tone, severity.toUpperCase()), "  ", title]),
     paragraph(message, INDENT),
-    ...describeAffected(finding).map((text) => paragraph(text, INDENT)),
+    ...details.map((text) => paragraph(text, INDENT)),
     ...(nextStep === "" ? [] : [paragraph(nextStep, INDENT)]),
     ...(finding.command === undefined ? [] : [command(finding.command, INDENT + INDENT)]),
   ];

@@ -118,7 +118,8 @@ function bgpNodeOf(node: NodeInfo, { snapshot, cluster, errors }: ClusterView): 
   const { name, labels } = node;
   // A conflict between two resources concerns only the nodes that both select.
   const bgp = errors.some(({ kind }) => kind.startsWith("BGP"))
-    ? parseBgp(resourcesForNode(bgpResourcesOf(snapshot), labels), [labels]).config
+    ? parseBgp(resourcesForNode(bgpResourcesOf(snapshot), labels), [labels], cluster.parts.bgp)
+        .config
     : cluster.parts.bgp;
   const { config, options } = cluster.coverage;
   const cannotForward = cluster.reports.byNode.get(name)?.backupRoutes !== undefined;

@@ -114,15 +114,22 @@ export function bgpResourcesOf(snapshot: Snapshot): BgpResources {
  * Parses and indexes the objects of a snapshot.
  *
  * @param assumed replaces what the snapshot says about the speakers
+ * @param previous the view before a change. Its resources stay in use if their new version is
+ *   invalid, and win conflicts
  */
-export function viewOf(snapshot: Snapshot, assumed: Partial<SpeakerSummary> = {}): ClusterView {
+export function viewOf(
+  snapshot: Snapshot,
+  assumed: Partial<SpeakerSummary> = {},
+  previous?: ClusterView,
+): ClusterView {
   const nodes = snapshot.nodes.map(nodeInfo);
   const { notReady, speakers: actual, downNodes, unreachableNodes } = livenessOf(snapshot);
   const speakers = { ...actual, ...assumed };
-  const config = parseConfig(snapshot);
+  const config = parseConfig(snapshot, previous?.cluster.parts.config);
   const bgp = parseBgp(
     bgpResourcesOf(snapshot),
     nodes.map(({ labels }) => labels),
+    previous?.cluster.parts.bgp,
   );
   const leaders = leaderStatusesOf(snapshot, { speakers, notReady });
   const sessions = snapshot.bgpSessions

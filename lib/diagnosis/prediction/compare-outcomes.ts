@@ -1,0 +1,132 @@
+/**
+ * Says what a change does, by comparing the outcomes with and without it. The statuses alone would
+ * blame the change for whatever is under way, such as a swap or a grace period.
+ */
+
+import { compareText } from "../../compare-text.ts";
+import { keyOf, splitKey } from "../../kube/objects.ts";
+import { familyOf } from "../../net/ip-address.ts";
+import type { Explanation } from "../explanation.ts";
+import { lossOf } from "../planning/outcomes.ts";
+import { listOf } from "../wording.ts";
+import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
+import type { AssignedService, ClusterOutcome } from "./cluster-outcome.ts";
+import { bySeverity, type Effect } from "./effect.ts";
+import { resourceEffects, UNKNOWN_NAME } from "./resource-effects.ts";
+
+/** The outcomes without and with a change. */
+export interface Comparison {
+  readonly before: ClusterOutcome;
+  readonly after: ClusterOutcome;
+  /** The Services ("namespace/name") that the change deletes by name. */
+  readonly deleted?: ReadonlySet<string>;
+}
+
+const MODES = { layer2: "in layer 2 mode", bgp: "over BGP" } as const;
+
+/** All effects of the change, the errors first. */
+export function compareOutcomes(comparison: Comparison): Effect[] {
+  const { before, after, deleted } = comparison;
+  const ofResources = resourceEffects(before.serving.view, after.serving.view);
+  const hasUnknownName = ofResources.some(({ reason }) => reason === UNKNOWN_NAME);
+  const existing = new Set(after.serving.view.snapshot.services.map(keyOf));
+  const keys = new Set([...before.services.keys(), ...after.services.keys()]);
+  const ofServices = [...keys].sort(compareText).flatMap((key) => {
+    const [former, next] = [before.services.get(key), after.services.get(key)];
+    const effects =
+      next === undefined
+        ? [releaseEffect(former, existing.has(key) || deleted?.has(key) === true)]
+        : [
+            addressEffect({ before: former, after: next }, before),
+            trafficEffect(next, comparison) ?? modeEffect(key, comparison, hasUnknownName),
+          ];
+    const subject = { kind: "Service", ...splitKey(key) };
+    return effects.flatMap((effect) => (effect === undefined ? [] : { ...effect, subject }));
+  });
+  return bySeverity([...ofResources, ...ofServices]);
+}
+
+/** The effect on a Service that is gone, or no longer wants an IP from Herald. */
+function releaseEffect(
+  service: AssignedService | undefined,
+  isAskedFor: boolean,
+): ServiceEffect | undefined {
+  const held = listOf(heldBy(service));
+  if (held === "") return undefined;
+  if (isAskedFor) {
+    const message = `Would release ${held}, as the change asks.`;
+    return { severity: "note", reason: "ReleasesAddress", message, nextStep: "" };
+  }
+  return {
+    severity: "error",
+    reason: "LosesAddress",
+    message: `Would lose ${held}, because the Service is deleted with its namespace.`,
+    nextStep: "If you intend that, delete the Service too.",
+  };
+}
+
+/** The effect on a Service with an IP that isn't served after the change. */
+function trafficEffect(
+  service: AssignedService,
+  { before, after }: Comparison,
+): ServiceEffect | undefined {
+  const key = keyOf(service.object);
+  const loss = lossOf(key, before.serving, after.serving);
+  if (loss !== undefined) {
+    const { message, nextStep } = withoutGuesses(loss, service);
+    const what = "Would no longer be announced.";
+    return {
+      severity: "error",
+      reason: "NoLongerAnnounced",
+      message: `${what} ${message}`,
+      nextStep,
+    };
+  }
+  const had = before.serving.of(key).addresses.map(familyOf);
+  const gained = after.serving.of(key).unserved.find((each) => !had.includes(familyOf(each)));
+  const failure = gained === undefined ? undefined : after.serving.failureOf(key, gained);
+  if (failure === undefined) return undefined;
+  const { message, nextStep } = withoutGuesses(failure, service);
+  const what = "Wouldn't be announced at its new IP.";
+  return { severity: "warning", reason: "NotAnnounced", message: `${what} ${message}`, nextStep };
+}
+
+/**
+ * The effect on a Service that is left with one mode. That's how you move from one mode to the
+ * other, so it's an error only if the change also names a pool or a peer that doesn't exist.
+ */
+function modeEffect(
+  key: string,
+  { before, after }: Comparison,
+  hasUnknownName: boolean,
+): ServiceEffect | undefined {
+  const [former, next] = [before.serving.of(key), after.serving.of(key)];
+  const served = [...next.layer2, ...next.bgp].map(familyOf);
+  const lost = (["layer2", "bgp"] as const).find((mode) =>
+    former[mode]
+      .map(familyOf)
+      .some((family) => served.includes(family) && !next[mode].map(familyOf).includes(family)),
+  );
+  if (lost === undefined) return undefined;
+  const other = lost === "bgp" ? MODES.layer2 : MODES.bgp;
+  return {
+    severity: hasUnknownName ? "error" : "warning",
+    reason: "LosesMode",
+    message: `Would no longer be announced ${MODES[lost]}, but only ${other}.`,
+    nextStep: "Check that all of its clients can reach it that way.",
+  };
+}
+
+/** The explanation without what a real cluster can choose differently: free IPs, and leaders. */
+export function withoutGuesses(failure: Explanation, { chosen }: AssignedService): Explanation {
+  const { reason } = failure;
+  const mask = (text: string): string =>
+    text.replaceAll(/[\da-f]*[.:][\da-f.:]*[\da-f](?:::)?/g, (word) =>
+      chosen.includes(word) ? "its new IP" : word,
+    );
+  const message =
+    reason === "NoPodOnLeader"
+      ? "Its externalTrafficPolicy is Local, but its traffic goes to a node without a ready pod."
+      : mask(failure.message);
+  return { reason, message, nextStep: mask(failure.nextStep) };
+}
