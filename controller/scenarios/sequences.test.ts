@@ -160,7 +160,12 @@ async function follow(steps: readonly Step[]): Promise<number> {
       `events, ${at}`,
     ).toStrictEqual(recorder.expected);
     // For each changed object, a Service can start a grace period, lose its IP, and get another.
-    const busy = [...recorder.patched].filter(([, patches]) => patches > 3 * changes);
+    // It may also have to wait for an IP that is reserved for another Service that is losing one.
+    const losers = [...recorder.refresh()].filter(([name, { shown }]) =>
+      views.get(name)?.shown.some((address) => !shown.includes(address)),
+    );
+    const maxPatches = 3 * changes + Number(losers.length > 1);
+    const busy = [...recorder.patched].filter(([, patches]) => patches > maxPatches);
     expect(busy, `patches, ${at}`).toStrictEqual([]);
   }
   return formerAddresses.returns;
