@@ -10,6 +10,7 @@ import {
   type BgpContext,
   type ServiceWithEndpoints,
 } from "../../../lib/placement/bgp-routes.ts";
+import type { ServiceInfo } from "../../../lib/placement/eligibility.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
@@ -30,7 +31,7 @@ interface Planned {
   readonly service: string;
   readonly ip: string;
   readonly isWaiting: boolean;
-  /** Whether other nodes served the Service before this one got a pod of it. */
+  /** Whether other nodes served the Service at this IP before this one got a pod of it. */
   readonly wasServed: boolean;
 }
 
@@ -39,8 +40,8 @@ export class RouteTiming {
   readonly #options: RouteTimingOptions;
   /** The key is a Service with one of its addresses. */
   #planned: ReadonlyMap<string, Planned> = new Map();
-  /** The Services that had an address and an endpoint on any node in the last plan. */
-  #served: ReadonlySet<string> = new Set();
+  /** The addresses of each Service that had an endpoint on any node in the last plan. */
+  #served: ReadonlyMap<string, ServiceInfo["ingress"]> = new Map();
   #timer: Timer | undefined;
 
   constructor(options: RouteTimingOptions) {
@@ -59,9 +60,9 @@ export class RouteTiming {
     const planned = withoutNeedlessHostRoutes(possible, services, context, otherNodes);
     const announcements = this.#whenForwarded(planned, clock.now());
     this.#setTimer();
-    const served = services.filter(({ info, serving }) => serving.any && info.ingress.length > 0);
-    this.#served = new Set(served.map(({ info }) => info.key));
-    // A new Service doesn't count, because it would change the aggregate on all nodes, one by one.
+    const served = services.filter(({ serving }) => serving.any);
+    this.#served = new Map(served.map(({ info }) => [info.key, info.ingress]));
+    // A new address doesn't count, because it would change the aggregate on all nodes, one by one.
     const late = this.#planned.values().filter((each) => each.isWaiting && each.wasServed);
     return withBackupRoutes(
       announcements,
@@ -85,7 +86,8 @@ export class RouteTiming {
     }
     this.#planned = new Map(
       [...byKey].map(([key, { service, ip }]) => {
-        const { isWaiting = true, wasServed = this.#served.has(service) } = before.get(key) ?? {};
+        const isKnown = this.#served.get(service)?.includes(ip) === true;
+        const { isWaiting = true, wasServed = isKnown } = before.get(key) ?? {};
         return [key, { service, ip, wasServed, isWaiting: isWaiting && forwarding.isWaiting(ip) }];
       }),
     );

@@ -222,13 +222,18 @@ describe("an aggregate", () => {
     expect([nextHops(AGGREGATE), cluster.router.routes()]).toEqual([[1], [AGGREGATE]]);
   });
 
-  test("keeps its next hops while a node waits for the rules of a new Service", async () => {
-    cluster.unforwarded.add("node1 10.0.0.3");
-    await setPods("new", [1, 2]);
+  test.each([
+    ["a new Service", "new", ["10.0.0.3"]],
+    ["a Service's new IP", "api", ["10.0.0.3"]],
+    ["a Service's second IP", "api", [API, "fd00::3"]],
+  ])("keeps its next hops while a node waits for the rules of %s", async (_, name, ips) => {
+    setPool(cluster.api, [AGGREGATE, "fd00::/120"]);
+    cluster.unforwarded.add(`node1 ${ips.at(-1)}`);
+    await setPods(name, [1, 2]);
     cluster.api.put(services, {
-      metadata: { name: "new", namespace: "default" },
+      metadata: { name, namespace: "default" },
       spec: { type: "LoadBalancer", ...LOCAL },
-      status: { loadBalancer: { ingress: [{ ip: "10.0.0.3" }] } },
+      status: { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } },
     });
     await cluster.clock.advance(500);
     expect(nextHops(AGGREGATE)).toEqual([1, 2]);
