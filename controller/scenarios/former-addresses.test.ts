@@ -390,3 +390,20 @@ test.each([
     }
   },
 );
+
+test.each([
+  ["another machine uses", false, "10.0.0.5,fd00::1"],
+  ["only a proxy answers for", true, "10.0.0.5,fd00::5"],
+])(
+  "if %s the one of two IPs that has returned (%s), the Service ends up with %s",
+  async (_name, isUnconfirmed, expected) => {
+    const world = new Cluster(false);
+    const both = [RANGE, "fd00::1-fd00::9"];
+    world.service("shop", { spec: DUAL_STACK, ingress: ["10.0.0.5", "fd00::5"] });
+    for (const ranges of [both, RANGE, both]) await world.lan(ranges);
+    const conflict = { address: "fd00::5", mac: "02:00:00:00:00:09", isUnconfirmed };
+    world.report("node1", { addressConflicts: [conflict] });
+    await world.wait();
+    expect(world.ip("shop")).toBe(expected);
+  },
+);

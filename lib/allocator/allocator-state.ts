@@ -28,10 +28,10 @@ export class AllocatorState {
   /** Those of the `former` addresses that their Services don't have now. */
   readonly lost = new AddressIndex();
   /**
-   * The Services that have got their addresses for the first time from this allocator. The others
-   * have had theirs before, so clients may know them, even if no node announces them now.
+   * By Service: the addresses that it has got for the first time from this allocator. It has had
+   * its others before, so clients may know them, even if no node announces them now.
    */
-  readonly newlyAssigned = new Set<string>();
+  readonly newlyAssigned = new Map<string, readonly IpAddress[]>();
   readonly avoided = new AvoidedAddresses();
 
   constructor(onChange: (address: IpAddress) => void) {

@@ -81,10 +81,10 @@ export class Allocator {
     else allocations.set(service, allocation);
     this.#updateWithoutPool(service);
     const gained = without(addresses, allocated);
-    const lost = this.#state.lost.addressesOf(service);
-    const isReturn = gained.some((address) => includesAddress(lost, address));
-    if (isReturn || allocation === undefined) newlyAssigned.delete(service);
-    else if (gained.length === addresses.length) newlyAssigned.add(service);
+    const stillNew = without(newlyAssigned.get(service) ?? [], given);
+    const added = without(gained, this.#state.lost.addressesOf(service));
+    if (allocation === undefined) newlyAssigned.delete(service);
+    else newlyAssigned.set(service, [...stillNew, ...added]);
     for (const address of gained) this.#endReturnsTo(address, service);
     this.setFormer(service, former);
     if (partner !== undefined) this.commit(partner);

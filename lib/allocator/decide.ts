@@ -109,8 +109,7 @@ function replace(
 ): Allocation | undefined {
   const isAvoided = (address: IpAddress): boolean => state.avoided.has(address);
   if (current === undefined) return undefined;
-  // Clients may know an address that the Service has had before, so it takes proof to replace it.
-  const isNew = state.newlyAssigned.has(request.service);
+  const isNew = areNew(state, request, current.addresses);
   const hasConflict = current.addresses.some((address) =>
     isNew ? isAvoided(address) : state.avoided.isConfirmed(address),
   );
@@ -139,9 +138,9 @@ function replaceUnchecked(
   const isUsed = (address: IpAddress): boolean =>
     state.avoided.has(address) || state.nodeWith(address) !== undefined;
   const { addresses: current = [] } = state.allocations.get(request.service) ?? {};
-  if (unchecked === undefined || !includesAddress(current, unchecked) || !isUsed(unchecked)) {
-    return undefined;
-  }
+  if (unchecked === undefined || !includesAddress(current, unchecked)) return undefined;
+  const isNew = areNew(state, request, [unchecked]);
+  if (!(isNew ? isUsed(unchecked) : state.avoided.isConfirmed(unchecked))) return undefined;
   const kept = current.filter(({ family }) => family !== unchecked.family);
   if (!request.addresses.every((address) => includesAddress(kept, address))) return undefined;
   const found = new AddressSearch(state, { ...request, addresses: kept }, { isNew: true }).find();
@@ -152,6 +151,15 @@ function replaceUnchecked(
     ...found,
     addresses: current.map((each) => (includesAddress(kept, each) ? each : other)),
   };
+}
+
+/** Whether these addresses are new to the Service. It takes proof to replace any other. */
+function areNew(
+  { newlyAssigned }: AllocatorState,
+  { service }: AllocationRequest,
+  addresses: readonly IpAddress[],
+): boolean {
+  return addresses.every((address) => includesAddress(newlyAssigned.get(service) ?? [], address));
 }
 
 /** For a PreferDualStack Service that can't get both requested addresses: one that it can get. */
