@@ -445,7 +445,8 @@ describe("kubectl herald simulate", () => {
     expect(out).toMatch(
       new RegExp(
         "^SERVICE +ADDRESS +FROM +TO +WHAT HAPPENS\n" +
-          "default/web +10\\.0\\.0\\.1 +node1 +(node[23]) +\\1 takes over when node1 stops\\.\n$",
+          "default/web +10\\.0\\.0\\.1 +node1 +(node[23]) +\\1 takes over when node1 stops\\.\n" +
+          "\nNot checked: where evicted pods start again, firewalls, .*\n$",
       ),
     );
   });

@@ -2,6 +2,8 @@
 import { buildCommand } from "@stricli/core";
 import { type PredictedMove, simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
 import { singleNodeServicesOf } from "../../lib/diagnosis/reports/single-node-services.ts";
+import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
+import { listOf } from "../../lib/diagnosis/wording.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
@@ -15,12 +17,17 @@ export const drainCommand = buildCommand<ClusterFlags, [node: string], CliContex
   async func(flags, node) {
     const { view } = await openCluster(this, flags);
     checkNode(node, view);
-    const moves = simulateDrain(view.snapshot, node);
+    const moves = simulateDrain(view, node);
     const singleNodeServices = singleNodeServicesOf(view).filter((each) => each.node === node);
+    const unchecked = uncheckedIn(view);
     print(this, flags, {
-      data: { moves, singleNodeServices },
-      blocks: sections(describe(moves), describeSingleNodeServices(singleNodeServices)),
-      exitCode: moves.some(({ to }) => to === undefined) ? PROBLEMS_FOUND : 0,
+      data: { moves, singleNodeServices, unchecked },
+      blocks: sections(
+        describe(moves),
+        describeSingleNodeServices(singleNodeServices),
+        paragraph(toned("faint", `Not checked: ${listOf(unchecked)}.`)),
+      ),
+      exitCode: moves.some(({ failure }) => failure !== undefined) ? PROBLEMS_FOUND : 0,
     });
   },
   parameters: {
@@ -32,9 +39,23 @@ export const drainCommand = buildCommand<ClusterFlags, [node: string], CliContex
     brief: "Show which addresses move when you drain a node and stop it",
     fullDescription:
       "Shows which addresses move when you drain a node and stop it. Changes nothing.\n" +
-      "Exit codes: 0 if every address stays reachable, 1 if not, 2 if the cluster can't be read.",
+      "Exit codes: 0 if no Service that is served now is lost, 1 if one is, " +
+      "2 if the cluster can't be read.",
   },
 });
+
+/** What can make the real drain differ from the prediction. */
+function uncheckedIn({ cluster: { parts, reports } }: ClusterView): string[] {
+  const knowsSubnets = [...parts.speakers.ready].every(
+    (node) => reports.byNode.get(node)?.interfaces !== undefined,
+  );
+  return [
+    "where evicted pods start again",
+    "firewalls",
+    ...(parts.bgp.peers.size > 0 ? ["the routers' policies"] : []),
+    ...(knowsSubnets ? [] : ["the nodes' interfaces"]),
+  ];
+}
 
 function describe(moves: readonly PredictedMove[]): Block[] {
   if (moves.length === 0) return [paragraph("No address moves.")];

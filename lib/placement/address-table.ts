@@ -45,6 +45,17 @@ export interface AddressRow {
   readonly isReplaceable?: boolean;
 }
 
+/** Addresses that move together. */
+export interface AddressGroup {
+  /** The same as `AddressRow.group`. */
+  readonly name: string;
+  /** The addresses as canonical text, sorted. */
+  readonly addresses: readonly string[];
+  /** Keys of the Services that have one of the addresses, sorted. */
+  readonly services: readonly string[];
+  readonly candidates: readonly Candidate[];
+}
+
 /** The rows that one call of `AddressTable.apply` has added, changed, or removed. */
 export interface TableDelta {
   readonly upsert: readonly AddressRow[];
@@ -91,6 +102,19 @@ export class AddressTable {
   firstRowOf(key: string): AddressRow | undefined {
     const [address] = this.addressesOf(key);
     return address === undefined ? undefined : this.row(address);
+  }
+
+  /** The group of a Service's addresses. Undefined if the Service isn't announced. */
+  groupOf(key: string): AddressGroup | undefined {
+    const row = this.firstRowOf(key);
+    if (row === undefined) return undefined;
+    const { addresses, members } = this.#connectedTo(row.address, new Set());
+    return {
+      name: row.group,
+      addresses: addresses.sort(compareText),
+      services: [...members].sort(compareText),
+      candidates: row.candidates,
+    };
   }
 
   /** Canonical addresses of a Service, or [] if it isn't announced. Key: "namespace/name". */
@@ -176,8 +200,8 @@ export class AddressTable {
     return [{ address, group: address, candidates, sample, isReplaceable: true }];
   }
 
-  /** Rows of the group that contains `start`. Adds all its addresses to `done`. */
-  #groupRows(start: string, done: Set<string>): AddressRow[] {
+  /** The addresses and Services of the group that contains `start`. Adds the former to `done`. */
+  #connectedTo(start: string, done: Set<string>): { addresses: string[]; members: Set<string> } {
     const addresses: string[] = [start];
     const members = new Set<string>();
     done.add(start);
@@ -192,6 +216,12 @@ export class AddressTable {
         }
       }
     }
+    return { addresses, members };
+  }
+
+  /** Rows of the group that contains `start`. Adds all its addresses to `done`. */
+  #groupRows(start: string, done: Set<string>): AddressRow[] {
+    const { addresses, members } = this.#connectedTo(start, done);
     const group = firstAddress(addresses);
     const announcements = [...members]
       .sort(compareText)

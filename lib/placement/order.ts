@@ -27,14 +27,40 @@ export interface OrderOptions {
   rankOf(node: string): number;
 }
 
+/**
+ * The keys of the priority. A comparison returns the number of the key that decides, with a sign.
+ * A table of functions instead would double the time of a sort.
+ */
+const KEY = {
+  interface: 1,
+  servingPenalty: 2,
+  terminating: 3,
+  ready: 4,
+  lastResort: 5,
+  cordoned: 6,
+  preference: 7,
+  leader: 8,
+  outdated: 9,
+  rank: 10,
+} as const;
+
+/** The name of a key of the priority. */
+export type PriorityKey = keyof typeof KEY;
+
 /** Compares two nodes for a VIP. Negative if `a` has the higher priority. 0 for the same node. */
 export function comparePriorities(a: Priority, b: Priority, options: OrderOptions): number {
   return (
     compareSuitability(a, b) ||
-    b.score - a.score ||
+    KEY.preference * Math.sign(b.score - a.score) ||
     (options.isSticky ? compareStability(a, b) : 0) ||
-    options.rankOf(a.node) - options.rankOf(b.node)
+    KEY.rank * Math.sign(options.rankOf(a.node) - options.rankOf(b.node))
   );
+}
+
+/** The key that decides which of two different nodes has the higher priority. */
+export function decidingKey(a: Priority, b: Priority, options: OrderOptions): PriorityKey {
+  const number = Math.abs(comparePriorities(a, b, options));
+  return (Object.keys(KEY) as PriorityKey[]).find((key) => KEY[key] === number) ?? "rank";
 }
 
 /**
@@ -43,12 +69,12 @@ export function comparePriorities(a: Priority, b: Priority, options: OrderOption
  */
 export function compareSuitability(a: Priority, b: Priority): number {
   return (
-    b.interfaceScore - a.interfaceScore ||
-    (a.servingPenalty ?? 0) - (b.servingPenalty ?? 0) ||
-    trueLast(a.isTerminating, b.isTerminating) ||
-    trueFirst(a.isReady, b.isReady) ||
-    trueLast(a.isLastResort, b.isLastResort) ||
-    trueLast(a.isCordoned, b.isCordoned)
+    KEY.interface * Math.sign(b.interfaceScore - a.interfaceScore) ||
+    KEY.servingPenalty * Math.sign((a.servingPenalty ?? 0) - (b.servingPenalty ?? 0)) ||
+    KEY.terminating * trueLast(a.isTerminating, b.isTerminating) ||
+    KEY.ready * trueFirst(a.isReady, b.isReady) ||
+    KEY.lastResort * trueLast(a.isLastResort, b.isLastResort) ||
+    KEY.cordoned * trueLast(a.isCordoned, b.isCordoned)
   );
 }
 
@@ -57,7 +83,10 @@ export function compareSuitability(a: Priority, b: Priority): number {
  * The leader comes first, and a node whose pods are about to be replaced comes last.
  */
 function compareStability(a: Priority, b: Priority): number {
-  return trueFirst(a.isLeader, b.isLeader) || trueLast(a.isOutdated, b.isOutdated);
+  return (
+    KEY.leader * trueFirst(a.isLeader, b.isLeader) ||
+    KEY.outdated * trueLast(a.isOutdated, b.isOutdated)
+  );
 }
 
 function trueFirst(a: boolean, b: boolean): number {

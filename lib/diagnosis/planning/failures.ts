@@ -38,6 +38,26 @@ export function explainFailure(
   return { ...failure, message: [failure.message, ...faultsOfAdvertisements(view)].join(" ") };
 }
 
+/** Why an address isn't served over BGP, while its layer 2 leader is outside its subnet. */
+export function explainLostRoutes(
+  entry: ServiceEntry,
+  address: string,
+  { view, bgp }: { readonly view: ClusterView; readonly bgp: BgpPrediction },
+): Explanation {
+  const advertisers = bgp.advertisersOf(entry);
+  const isSent = advertisers.some((each) => bgp.sends(each, address));
+  const cause =
+    advertisers.length > 0 && !isSent
+      ? explainPeers(advertisers, address, view)
+      : unreachable(
+          "NoEligibleNode",
+          [`No node serves ${address} over BGP.`, ...faultsOfAdvertisements(view)].join(" "),
+          "Check the pools and the nodeSelectors of the BGPAdvertisement.",
+        );
+  const layer2 = "Layer 2 mode doesn't help, because the leader isn't in that subnet.";
+  return { ...cause, message: `${cause.message} ${layer2}` };
+}
+
 function explainMissingPod(
   nodes: readonly string[],
   address: string,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { rank } from "../../placement/rank.ts";
 import { node, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { viewOf } from "../view/cluster-view.ts";
-import { electedNode } from "./leader-prediction.ts";
+import { LeaderPrediction } from "./leader-prediction.ts";
 
 const NAMES = ["node1", "node2", "node3"];
 const ROW = { group: "10.0.0.1", candidates: NAMES.map((name) => ({ node: name, score: 0 })) };
@@ -18,5 +18,7 @@ test.each([
     node(name, {}, { Ready: notReady.includes(name) ? "False" : "True" }),
   );
   const { cluster } = viewOf(snapshotWith({ nodes }));
-  expect(electedNode(ROW, cluster, failed)).toBe(expected);
+  const candidates = ROW.candidates.filter((each) => each.node !== failed);
+  const group = { name: ROW.group, addresses: [ROW.group], candidates };
+  expect(new LeaderPrediction(group, cluster).winner).toBe(expected);
 });

@@ -9,8 +9,8 @@ import { parseIngress } from "../../placement/service-pool.ts";
 import type { Explanation } from "../explanation.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
 import { BgpPrediction } from "./bgp-prediction.ts";
-import { explainFailure } from "./failures.ts";
-import { hasLeader, predictedLeader } from "./leader-prediction.ts";
+import { explainFailure, explainLostRoutes } from "./failures.ts";
+import { LeaderPrediction } from "./leader-prediction.ts";
 
 /** Whether a Service is served. All addresses are canonical text. */
 export interface Outcome {
@@ -37,6 +37,7 @@ export class Outcomes {
   readonly bgp: BgpPrediction;
   readonly #sharers: ReadonlyMap<string, readonly { readonly entry: ServiceEntry }[]>;
   readonly #nextHops = new Map<string, readonly string[]>();
+  readonly #elections = new Map<string, LeaderPrediction>();
   readonly #outcomes = new Map<string, Outcome>();
 
   constructor(view: ClusterView) {
@@ -80,9 +81,23 @@ export class Outcomes {
 
   /** The node that leads the Service's VIPs: the present leader, unless it has to yield. */
   leaderOf(key: string): string | undefined {
+    return this.electionOf(key)?.winner;
+  }
+
+  /** Whether the Service's leader is in the subnet of its VIP. Undefined if that isn't known. */
+  isLeaderInSubnet(key: string): boolean | undefined {
+    return this.electionOf(key)?.isInSubnet(this.leaderOf(key));
+  }
+
+  /** The election for the Service's VIPs. Undefined if no node may announce them in layer 2. */
+  electionOf(key: string): LeaderPrediction | undefined {
     const { table, leaders, cluster } = this.view;
-    const row = table.firstRowOf(key);
-    return row && predictedLeader(row, cluster, leaders.get(row.group));
+    const known = this.#elections.get(table.firstRowOf(key)?.group ?? "");
+    const group = known === undefined ? table.groupOf(key) : undefined;
+    if (group === undefined) return known;
+    const election = new LeaderPrediction(group, cluster, leaders.get(group.name));
+    this.#elections.set(group.name, election);
+    return election;
   }
 
   /** The nodes to which routers send the traffic of an address. */
@@ -109,10 +124,8 @@ export class Outcomes {
   }
 
   #servedInLayer2(entry: ServiceEntry, addresses: readonly string[]): readonly string[] {
-    const { table, leaders, cluster } = this.view;
     const { key, localTraffic } = entry.info;
-    const row = table.firstRowOf(key);
-    if (row === undefined || !hasLeader(row, cluster, leaders.get(row.group))) return [];
+    if (this.electionOf(key)?.hasWinner !== true) return [];
     if (!localTraffic) return addresses;
     const leader = this.leaderOf(key) ?? "";
     return addresses.filter((address) => hasPod(entry, address, leader));
@@ -121,15 +134,19 @@ export class Outcomes {
 
 /**
  * Why the Service ("namespace/name") is no longer served in an IP family in which it was before.
- * Undefined if it still is, also in the other mode or at another IP, or if it has no IP anymore.
+ * Undefined if it still is, also at another IP, or if it has no IP anymore. The other mode is a
+ * substitute, except for layer 2 mode on a node that is known to be outside the VIP's subnet.
  */
 export function lossOf(key: string, before: Outcomes, after: Outcomes): Explanation | undefined {
-  const { unserved } = after.of(key);
-  if (unserved.length === 0) return undefined;
-  const { layer2, bgp } = before.of(key);
-  const families = new Set([...layer2, ...bgp].map(familyOf));
-  const lost = unserved.find((address) => families.has(familyOf(address)));
-  return lost === undefined ? undefined : after.failureOf(key, lost);
+  const [was, is] = [before.of(key), after.of(key)];
+  const served = new Set([...was.layer2, ...was.bgp].map(familyOf));
+  const lost = is.unserved.find((address) => served.has(familyOf(address)));
+  if (lost !== undefined) return after.failureOf(key, lost);
+  const unrouted = is.layer2.find((each) => was.bgp.includes(each) && !is.bgp.includes(each));
+  const entry = after.view.services.get(key);
+  if (unrouted === undefined || entry === undefined) return undefined;
+  if (after.isLeaderInSubnet(key) !== false) return undefined;
+  return explainLostRoutes(entry, unrouted, after);
 }
 
 function addressesOf({ info }: ServiceEntry): string[] {

@@ -1,6 +1,8 @@
 /** Services that the annotation metallb.io/preferred-node pins to a node. */
 import { PREFERRED_NODE } from "../../config/annotations.ts";
 import { splitKey } from "../../kube/objects.ts";
+import type { AddressGroup } from "../../placement/address-table.ts";
+import { withoutPreferredNode, withPreferredNode } from "../../placement/eligibility.ts";
 import { shell, type ShellCommand } from "../../shell-command.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
@@ -16,15 +18,23 @@ export interface Pin {
  * of the Services that share an address with it, and so move with it. A tenant can write any text
  * into the annotation, so it counts only if it names an existing node.
  */
-export function pinsOf(key: string, { table, services, cluster }: ClusterView): Pin[] {
-  const group = table.firstRowOf(key)?.group;
-  const rows = table.rows().filter((row) => row.group === group);
-  const together = new Set(rows.flatMap(({ address }) => table.servicesOf(address)));
-  return [...together].sort().flatMap((service) => {
+export function pinsOf(key: string, view: ClusterView): Pin[] {
+  const group = view.table.groupOf(key);
+  return group === undefined ? [] : pinsOfGroup(group, view);
+}
+
+/** Like `pinsOf`, for a group of addresses. */
+export function pinsOfGroup(group: AddressGroup, { services, cluster }: ClusterView): Pin[] {
+  return group.services.flatMap((service) => {
     const wanted = services.get(service)?.info.preferredNode;
     const node = cluster.parts.nodes.find(({ name }) => name === wanted);
     return node === undefined ? [] : [{ service, node: node.name }];
   });
+}
+
+/** The group as it would be if its Services were pinned to this node, or to none. */
+export function pinnedTo(node: string | undefined, group: AddressGroup): AddressGroup {
+  return { ...group, candidates: withPreferredNode(withoutPreferredNode(group.candidates), node) };
 }
 
 /** Returns the command that removes the preferred node of a Service ("namespace/name"). */

@@ -2,132 +2,183 @@
  * Predicts what happens to the addresses when you drain a node and then stop it. A drain removes
  * the pods of applications, but not the speaker. So most addresses move only when the node stops.
  */
-import { servesWorse } from "../../placement/eligibility.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
-import { type ClusterView, type ServiceEntry, viewOf } from "../view/cluster-view.ts";
-import { electedNode } from "./leader-prediction.ts";
+import { servesOn } from "../../placement/endpoints.ts";
+import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
+import { withCordon, withoutPodsOn, withoutSpeakerOn } from "./drain-stages.ts";
+import { lossOf, Outcomes } from "./outcomes.ts";
 
 /** What a drain does to a Service. */
 export interface PredictedMove {
   /** "namespace/name". */
   readonly service: string;
   readonly addresses: readonly string[];
-  /** The node that is drained. */
+  /** The present leader. Without one, the node that is drained. */
   readonly from: string;
-  /** The next leader. Absent if there will be none. */
+  /** The next leader. Absent if the Service is lost. */
   readonly to?: string;
+  /** Why the Service is lost, for programs, such as "NoPods". Absent if it isn't. */
+  readonly failure?: string;
   /** What happens and when, as a sentence. */
   readonly message: string;
 }
 
-/**
- * Predicts the effect of draining and stopping the node on each Service that it leads, or that it
- * alone announces over BGP. The moves that the drain causes come before those that the stop causes.
- */
-export function simulateDrain(snapshot: Snapshot, node: string): PredictedMove[] {
-  const now = viewOf(snapshot);
-  const drained = viewOf({
-    ...snapshot,
-    endpointSlices: snapshot.endpointSlices.map((slice) => ({
-      ...slice,
-      endpoints: (slice.endpoints ?? []).filter(({ nodeName }) => nodeName !== node),
-    })),
-  });
-  const { connectionDraining = false } = now.cluster.parts.speakers.settings;
-  const led = groupsOf(now, node);
-  const early: PredictedMove[] = [];
-  const late: PredictedMove[] = [];
-  for (const [group, entries] of led) {
-    // Any row of the address table will do, because all addresses of a group have the same
-    // candidates.
-    const [row] = entries.flatMap(({ info }) => drained.table.firstRowOf(info.key) ?? []);
-    const to =
-      row === undefined
-        ? undefined
-        : electedNode({ group, candidates: row.candidates }, now.cluster, node);
-    const successor = row?.candidates.find((candidate) => candidate.node === to);
-    const own = row?.candidates.find((candidate) => candidate.node === node);
-    const isOutranked =
-      successor !== undefined && (successor.servingPenalty ?? 0) < (own?.servingPenalty ?? 0);
-    const leaves = own === undefined || isOutranked;
-    const before = now.table.row(group)?.candidates.find((candidate) => candidate.node === to);
-    const isSuccessorWorse =
-      successor === undefined ||
-      (before !== undefined && servesWorse(before)) ||
-      successor.isCordoned === true ||
-      (successor.isLastResort === true && own?.isLastResort !== true);
-    const atCordon = connectionDraining && !isSuccessorWorse;
-    const moves = leaves || atCordon ? early : late;
-    for (const entry of entries) {
-      const hasRow = drained.table.announcementOf(entry.info.key) !== undefined;
-      const message =
-        atCordon && hasRow
-          ? `${to} takes over when ${node} is cordoned.`
-          : messageFor({ node, to, leaves, hasRow });
-      moves.push({ ...subjectOf(entry), from: node, ...(to === undefined ? {} : { to }), message });
-    }
-  }
-  return [...early, ...late, ...lostRoutes(now, node)];
+/** The cluster after one step of the drain. */
+interface Stage {
+  /** The step, as a clause such as "node1 stops". */
+  readonly when: string;
+  readonly outcomes: Outcomes;
 }
 
-interface DrainEffect {
+interface Drain {
   readonly node: string;
-  readonly to: string | undefined;
-  /** Whether the address leaves the node together with the pods, before the node stops. */
-  readonly leaves: boolean;
-  /** Whether any node can still announce the address after the drain. */
-  readonly hasRow: boolean;
+  readonly now: Outcomes;
+  readonly cordoned: Stage;
+  readonly evicted: Stage;
+  readonly stopped: Stage;
 }
 
-function messageFor({ node, to, leaves, hasRow }: DrainEffect): string {
-  if (!hasRow) {
-    return (
-      `All its ready pods are on ${node}. ` +
-      "After the drain, the address is unreachable until a new pod is ready on another node."
-    );
+type Loss = Required<Pick<PredictedMove, "failure" | "message">>;
+
+/**
+ * Returns each Service that is lost, or gets another leader, if the node is drained and stopped.
+ * Those that are lost come first.
+ */
+export function simulateDrain(view: ClusterView, node: string): PredictedMove[] {
+  const movable = movableServices(view, node);
+  const drain = drainOf(view, node, movable);
+  const moves = [...view.services.values()].flatMap((entry): PredictedMove | [] => {
+    const { key, ingress } = entry.info;
+    const from = entry.leader?.node ?? node;
+    const subject = { service: key, addresses: ingress.flatMap((each) => each ?? []), from };
+    const loss = lossBy(drain, entry);
+    if (loss !== undefined) return { ...subject, ...loss };
+    if (!movable.has(key) || drain.stopped.outcomes.of(key).layer2.length === 0) return [];
+    const to = drain.stopped.outcomes.leaderOf(key);
+    if (to === undefined || to === from) return [];
+    const stages = [drain.cordoned, drain.evicted];
+    const { when } = stages.find(({ outcomes }) => outcomes.leaderOf(key) === to) ?? drain.stopped;
+    return { ...subject, to, message: `${to} takes over when ${when}.` };
+  });
+  return moves.sort((a, b) => Number(a.to !== undefined) - Number(b.to !== undefined));
+}
+
+/** The Services that the node leads, and those whose leader can depend on the node's pods. */
+function movableServices({ services, table }: ClusterView, node: string): Set<string> {
+  const keys = [...services].flatMap(([key, { info, leader, serving }]) => {
+    if (leader === undefined || leader.node === node) return leader ? [key] : [];
+    const together = serving.nodes.has(node) ? (table.groupOf(key)?.services ?? []) : [];
+    return info.localTraffic || together.length > 1 ? together : [];
+  });
+  return new Set(keys.filter((key) => services.get(key)?.leader !== undefined));
+}
+
+function drainOf(view: ClusterView, node: string, movable: ReadonlySet<string>): Drain {
+  /** The view in which the VIPs have moved to the winners of this stage. */
+  const settled = (outcomes: Outcomes): ClusterView => {
+    const leaders = new Map(outcomes.view.leaders);
+    for (const key of movable) {
+      const group = outcomes.view.table.firstRowOf(key)?.group;
+      const leader = outcomes.leaderOf(key);
+      if (group !== undefined && leader !== undefined) leaders.set(group, leader);
+    }
+    return { ...outcomes.view, leaders };
+  };
+  const cordoned = new Outcomes(withCordon(node, view));
+  const evicted = new Outcomes(withoutPodsOn(node, settled(cordoned)));
+  const stopped = new Outcomes(withoutSpeakerOn(node, settled(evicted)));
+  return {
+    node,
+    now: new Outcomes(view),
+    cordoned: { when: `${node} is cordoned`, outcomes: cordoned },
+    evicted: { when: `the pods leave ${node}`, outcomes: evicted },
+    stopped: { when: `${node} stops`, outcomes: stopped },
+  };
+}
+
+/** How the drain ends the Service for some or all of its clients. Undefined if it doesn't. */
+function lossBy(drain: Drain, entry: ServiceEntry): Loss | undefined {
+  const { node, now, evicted, stopped } = drain;
+  const { key } = entry.info;
+  const loss = lossOf(key, now, stopped.outcomes);
+  if (loss === undefined) return partialLossBy(drain, entry) ?? unexplainedLossBy(drain, entry);
+  const early = lossOf(key, now, evicted.outcomes);
+  if (early === undefined) {
+    const message =
+      stopped.outcomes.leaderOf(key) !== undefined || loss.reason === "NoPodOnLeader"
+        ? `The Service is unreachable as soon as ${stopped.when}. ${loss.message}`
+        : describeLastNode(node, now.leaderOf(key) === node);
+    return { failure: loss.reason, message };
   }
-  const when = leaves ? `the pods leave ${node}` : `${node} stops`;
-  return to === undefined
-    ? `No other node can take over, so the address is unreachable as soon as ${when}.`
-    : `${to} takes over when ${when}.`;
+  const message =
+    evicted.outcomes.view.services.get(key)?.serving.any === true
+      ? `The Service is unreachable as soon as ${evicted.when}. ${early.message}`
+      : describeLastPods(node, entry);
+  return { failure: early.reason, message };
+}
+
+/** The loss of a port, or of the clients in the VIP's subnet. */
+function partialLossBy({ node, now, stopped }: Drain, { info }: ServiceEntry): Loss | undefined {
+  const { key } = info;
+  const before = now.of(key);
+  if (before.unserved.length === before.addresses.length) return undefined;
+  const { layer2 } = stopped.outcomes.of(key);
+  // Those clients don't ask a router, so BGP doesn't help them.
+  if (layer2.length < before.layer2.length && now.isLeaderInSubnet(key) !== false) {
+    const message =
+      `Without ${node}, no node serves it in layer 2 mode. ` +
+      "Only clients behind a BGP router still reach it.";
+    return { failure: "NoLeader", message };
+  }
+  if (servedPortsOf(key, stopped.outcomes) >= servedPortsOf(key, now)) return undefined;
+  const message = `Without the pods on ${node}, no pod gets the traffic of some of its ports.`;
+  return { failure: "NoTargetPort", message };
+}
+
+/** How many of the Service's ports have a pod where the traffic arrives. */
+function servedPortsOf(key: string, outcomes: Outcomes): number {
+  const entry = outcomes.view.services.get(key);
+  if (entry === undefined) return 0;
+  const { portGroups } = entry.serving;
+  if (portGroups === undefined) return entry.ports.length - entry.missingPorts.length;
+  const leader = portGroups.length > 1 ? outcomes.leaderOf(key) : undefined;
+  const served = portGroups.filter(({ serving }) => !leader || servesOn(leader, serving));
+  return new Set(served.flatMap(({ ports }) => ports)).size;
 }
 
 /**
- * The Services that the node leads, by group of addresses, in the order in which the speakers
- * handle them.
+ * The loss of a Service that only its statuses show as announced. Speakers keep using the last
+ * valid version of a resource, which the cluster no longer has.
  */
-function groupsOf(
-  { services, table }: ClusterView,
-  node: string,
-): [group: string, entries: ServiceEntry[]][] {
-  const led = [...services.values()].filter(({ leader }) => leader?.node === node);
-  const groups = Map.groupBy(
-    led,
-    ({ info: { key, ingress } }) => table.firstRowOf(key)?.group ?? ingress[0] ?? key,
-  );
-  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
+function unexplainedLossBy({ node, now, evicted }: Drain, entry: ServiceEntry): Loss | undefined {
+  const { info, leader, sent, serving } = entry;
+  const nodes = leader === undefined ? sent.map((route) => route.node) : [leader.node];
+  if (nodes.length === 0 || !serving.any) return undefined;
+  const isExplained =
+    leader === undefined
+      ? now.bgp.advertisersOf(entry).length > 0
+      : now.view.table.firstRowOf(info.key) !== undefined;
+  if (isExplained) return undefined;
+  if (evicted.outcomes.view.services.get(info.key)?.serving.any === false) {
+    return { failure: "NoPods", message: describeLastPods(node, entry) };
+  }
+  if (nodes.some((each) => each !== node)) return undefined;
+  const message =
+    leader === undefined
+      ? describeLastNode(node, false)
+      : "The present configuration lets no other node take over. Run 'kubectl herald doctor'.";
+  return { failure: "NoAdvertisement", message };
 }
 
-/**
- * The Services that only this node announces over BGP. The drain doesn't affect other BGP Services,
- * because routers already have the routes of the other nodes.
- */
-function lostRoutes({ services }: ClusterView, node: string): PredictedMove[] {
-  const only = [...services.values()].filter(
-    ({ leader, sent }) =>
-      leader === undefined && sent.length > 0 && sent.every((route) => route.node === node),
+function describeLastPods(node: string, { readyEndpoints }: ServiceEntry): string {
+  const others = readyEndpoints.every((each) => each === node) ? "" : ", or on a node that is down";
+  return (
+    `All its ready pods are on ${node}${others}. ` +
+    "After the drain, the address is unreachable until a new pod is ready on another node."
   );
-  return only.map((entry) => ({
-    ...subjectOf(entry),
-    from: node,
-    message:
-      `Only ${node} announces it over BGP, so the address is ` +
-      "unreachable when the session ends.",
-  }));
 }
 
-function subjectOf({
-  info: { key, ingress },
-}: ServiceEntry): Pick<PredictedMove, "service" | "addresses"> {
-  return { service: key, addresses: ingress.flatMap((address) => address ?? []) };
+function describeLastNode(node: string, isLeader: boolean): string {
+  return isLeader
+    ? `No other node can take over, so the address is unreachable as soon as ${node} stops.`
+    : `Only ${node} announces it over BGP, so the address is unreachable when the session ends.`;
 }

@@ -3,7 +3,8 @@
  * time, because making it for thousands would be slow.
  */
 
-import { readyCandidates, electedNode } from "../planning/leader-prediction.ts";
+import { withoutSpeakerOn } from "../planning/drain-stages.ts";
+import { Outcomes } from "../planning/outcomes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** The nodes that can take over a Service's VIP from its layer 2 leader. */
@@ -17,16 +18,11 @@ export interface BackupReport {
 /** Returns the backups of a Service ("namespace/name"). Undefined if no node leads it. */
 export function backupOf(service: string, view: ClusterView): BackupReport | undefined {
   const leader = view.services.get(service)?.leader?.node;
-  const row = view.table.firstRowOf(service);
   if (leader === undefined) return undefined;
-  if (row === undefined) return { others: [] };
-  // If the IP is shared, the VIP's next leader may be unable to serve this Service, so use the
-  // Service's own candidates.
-  const { candidates = row.candidates } = view.table.announcementOf(service) ?? {};
-  const able = readyCandidates({ candidates }, view.cluster).map(({ node }) => node);
-  const next = electedNode(row, view.cluster, leader);
-  return {
-    ...(next !== undefined && able.includes(next) && { next }),
-    others: able.filter((node) => node !== leader),
-  };
+  const outcomes = new Outcomes(withoutSpeakerOn(leader, view));
+  const next = outcomes.of(service).layer2.length > 0 ? outcomes.leaderOf(service) : undefined;
+  // If the IP is shared, some of its candidates may be unable to serve this Service.
+  const own = new Set(view.table.announcementOf(service)?.candidates.map(({ node }) => node));
+  const others = outcomes.electionOf(service)?.contenders.filter((node) => own.has(node)) ?? [];
+  return { ...(next !== undefined && { next }), others };
 }

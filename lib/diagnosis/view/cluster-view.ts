@@ -244,7 +244,8 @@ function entriesOf(
   return new Map(entries.sort(([a], [b]) => compareText(a, b)));
 }
 
-function tableOf(
+/** The address table that the speakers compute for these Services. */
+export function tableOf(
   services: ReadonlyMap<string, ServiceEntry>,
   { coverage }: ClusterInfo,
 ): AddressTable {
