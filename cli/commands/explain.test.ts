@@ -1,7 +1,9 @@
 /** Tests that `explain` says everything that `doctor` knows about a Service. */
 import { describe, expect, test } from "vitest";
 import {
+  bgpStatus,
   endpoints,
+  node as nodeNamed,
   pendingService,
   reportsDown,
   resource,
@@ -155,6 +157,86 @@ describe("a Service without a selector, such as that of a Cilium Gateway", () =>
       l2Statuses: [],
     });
     expect(explained).toContain("Set externalTrafficPolicy to Cluster");
-    expect(explained).not.toContain("where the pods run");
+    expect(explained).not.toContain("Run a pod of the Service");
+  });
+});
+
+describe("an IP without a Service", () => {
+  const changes = {
+    pools: [resource("pool", { addresses: ["10.0.0.0/24", "fd00::/64"], avoidBuggyIPs: true })],
+    nodes: [
+      {
+        ...nodeNamed("node1"),
+        status: { addresses: [{ type: "InternalIP", address: "10.0.0.8" }] },
+      },
+    ],
+    services: [
+      service("six", "fd00::a"),
+      service("db", undefined, { type: "ClusterIP", externalIPs: ["10.0.0.7"] }),
+      service("new", undefined, {
+        loadBalancerIP: "10.9.0.1",
+        clusterIP: "10.96.0.1",
+        clusterIPs: ["10.96.0.1"],
+        ipFamilies: ["IPv4"],
+      }),
+    ],
+  };
+
+  test.each([
+    ["10.0.0.2", "free", '10.0.0.2 is free in pool "pool".'],
+    ["FD00:0::B", "free", 'fd00::b is free in pool "pool".'],
+    ["10.0.0.255", "unavailable", "avoidBuggyIPs excludes it"],
+    ["10.0.0.7", "unavailable", "Service default/db has it in spec.externalIPs."],
+    ["10.0.0.8", "unavailable", "It's an address of node1."],
+    ["10.9.0.2", "notInPool", "10.9.0.2 isn't in any pool"],
+    ["10.9.0.1", "notInPool", "Service default/new requests it."],
+  ])("%s is %s", async (ip, state, text) => {
+    const { code, out } = await herald(`explain ${ip}`, changes);
+    expect([code, out]).toEqual([1, expect.stringContaining(text)]);
+    const json = await herald(`explain ${ip} -o json`, changes);
+    expect(JSON.parse(json.out)).toMatchObject({ state });
+  });
+
+  test("isn't mistaken for one that is only spelled differently", async () => {
+    expect((await herald("explain FD00:0::A", changes)).out).toMatch(/^default\/six /);
+  });
+});
+
+describe("the BGP routes of a Service", () => {
+  const peer = (name: string, peerASN: number, peerAddress: string): Snapshot["pools"][number] =>
+    resource(name, { myASN: 64500, peerASN, peerAddress });
+  const bgp = {
+    l2Advertisements: [],
+    l2Statuses: [],
+    bgpPeers: [peer("core", 64500, "10.0.0.253"), peer("isp", 64501, "10.0.0.254")],
+    bgpAdvertisements: [
+      resource("all", { aggregationLength: 24, localPref: 150, communities: ["65000:1"] }),
+    ],
+    bgpStatuses: [bgpStatus("web", "node1", "core", "isp")],
+  };
+
+  test("have the attributes that each peer gets", async () => {
+    expect(await explain(bgp)).toContain(
+      "node1 10.0.0.0/24 core 65000:1 150 node1 10.0.0.0/24 isp 65000:1 not sent with eBGP",
+    );
+  });
+
+  test("include a host route only if the speaker adds one, and mark a backup", async () => {
+    const annotations = { "metallb.io/allow-shared-ip": "key" };
+    const local = (name: string): Service =>
+      service(name, "10.0.0.1", { externalTrafficPolicy: "Local", annotations });
+    const routesWith = async (...services: Service[]): Promise<unknown> => {
+      const endpointSlices = [endpoints("web", "node1", "node2"), endpoints("git", "node2")];
+      const bgpStatuses = [bgpStatus("web", "node1", "core")];
+      const changes = { ...bgp, services, endpointSlices, bgpStatuses };
+      const { out } = await herald("explain web -o json", changes);
+      return (JSON.parse(out) as { routes: unknown }).routes;
+    };
+    const aggregate = { prefix: "10.0.0.0/24", localPref: 150, isBackup: false };
+    expect(await routesWith(local("web"))).toMatchObject([aggregate]);
+    expect(await routesWith(local("web"), local("git"))).toMatchObject([
+      { node: "node1", prefix: "10.0.0.1/32", peers: ["core"], localPref: 4, isBackup: true },
+      aggregate,
+    ]);
   });
 });
