@@ -28,6 +28,7 @@ const PLAUSIBLE: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^serviceName$/, ["web", "routed"]],
   [/^serviceNamespace$/, ["default"]],
   [/^services$/, ["default/web"]],
+  [/^addresses$/, ["10.0.0.200/24", "10.0.0.1/24", "fd00::2/64", "10.0.0.2/999", "::::/1"]],
   [/node|from|leader/i, ["node1", "node2", "node3"]],
   [/address|nextHop/i, ["10.0.0.1", "10.0.1.1", "fd00::1"]],
   [/peer/i, ["router"]],
