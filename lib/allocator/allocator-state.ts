@@ -74,6 +74,8 @@ export class AllocatorState {
    * NDP conflict is never returned.
    */
   firstFree(ranges: readonly PoolRange[], service: string): IpAddress | undefined {
+    // Otherwise, each Service that waits for a full pool would search the addresses of all others.
+    if (ranges.every(({ inUse, usable }) => inUse === usable)) return undefined;
     const { usage, requested, lost, usedElsewhere, avoided } = this;
     const isTaken = (address: IpAddress): boolean => usage.isInUse(address) || avoided.has(address);
     const isWanted = (address: IpAddress): boolean =>

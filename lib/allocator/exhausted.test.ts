@@ -1,9 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Pool } from "../config/config.ts";
-import { parseIpRange } from "../net/ip-address.ts";
+import { parseIpAddress, parseIpRange } from "../net/ip-address.ts";
 import type { AllocationRequest, Allocation, Refusal } from "./allocation.ts";
 import { allocate, sharingConfig } from "./allocator-fake.ts";
 import { Allocator } from "./allocator.ts";
+import { PoolRange } from "./pool-range.ts";
 
 const DUAL = { families: ["IPv4", "IPv6"], preferDualStack: false } as const;
 const IPV4 = { families: ["IPv4"], preferDualStack: false } as const;
@@ -91,4 +92,22 @@ test("pools without the family are not exhausted: no address that becomes free w
   expect(assign(ofIpv4, "late", { ...DUAL, preferDualStack: true })).toMatchObject({
     reason: "NoFreeAddress",
   });
+});
+
+test("the refusal for a full pool takes no longer if many Services have lost their IPs", () => {
+  const allocator = allocatorWith("10.0.0.1/32");
+  assign(allocator, "owner", IPV4);
+  const owns = vi.spyOn(PoolRange.prototype, "owns");
+  onTestFinished(() => owns.mockRestore());
+  const checksOfRefusal = (): number => {
+    owns.mockClear();
+    expect(assign(allocator, "s", IPV4)).toMatchObject({ reason: "NoFreeAddress" });
+    return owns.mock.calls.length;
+  };
+  const before = checksOfRefusal();
+  for (let number = 1; number <= 100; number++) {
+    const addresses = [parseIpAddress(`10.0.1.${number}`)];
+    allocator.setFormer(`s${number}`, { addresses, pool: "p", request: undefined });
+  }
+  expect(checksOfRefusal()).toBe(before);
 });
