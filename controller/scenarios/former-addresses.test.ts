@@ -1,5 +1,6 @@
 /** A Service gets back the IP that it has lost through a change of a pool or a namespace. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Allocator } from "../../lib/allocator/allocator.ts";
 import { namespaces, type Service } from "../../lib/kube/objects.ts";
 import type { Controller } from "../assignment/controller.ts";
 import { ANNOTATION, CONDITION, DUAL_STACK, World } from "./world-fake.ts";
@@ -407,3 +408,14 @@ test.each([
     expect(world.ip("shop")).toBe(expected);
   },
 );
+
+test("after a pool has got another range, a freed IP causes no work for its Services", async () => {
+  const world = new Cluster(false);
+  for (const name of ["shop", "admin"]) world.service(name);
+  for (const range of [RANGE, TYPO]) await world.lan(range);
+  const decide = vi.spyOn(Allocator.prototype, "decide");
+  onTestFinished(() => decide.mockRestore());
+  world.drop("admin");
+  await world.settle();
+  expect(decide).not.toHaveBeenCalled();
+});

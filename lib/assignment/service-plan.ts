@@ -108,7 +108,13 @@ export function decideService(
   const hasLastResort =
     isReplaceable &&
     decision.allocation?.addresses.some((each) => allocator.nodeWith(each) !== undefined) === true;
-  const isWaiting = isUnmet || hasLastResort || decision.former !== undefined;
+  // If no pool has a former address, no other Service can take it or free it.
+  const mayReturn = decision.former?.addresses.some(
+    (each) =>
+      !includesAddress(decision.allocation?.addresses ?? [], each) &&
+      allocator.pools.rangeOf(each) !== undefined,
+  );
+  const isWaiting = isUnmet || hasLastResort || mayReturn === true;
   const gained = gainedAmong(decision.allocation?.addresses ?? [], inStatus, unchecked);
   return { ...decision, parsed, isWaiting, gained };
 }
