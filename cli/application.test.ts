@@ -446,7 +446,7 @@ describe("kubectl herald simulate", () => {
       new RegExp(
         "^SERVICE +ADDRESS +FROM +TO +WHAT HAPPENS\n" +
           "default/web +10\\.0\\.0\\.1 +node1 +(node[23]) +\\1 takes over when node1 stops\\.\n" +
-          "\nNot checked: where evicted pods start again, firewalls, .*\n$",
+          "\nNot checked: firewalls, .* where evicted pods start again\\.\n$",
       ),
     );
   });

@@ -50,10 +50,10 @@ function uncheckedIn({ cluster: { parts, reports } }: ClusterView): string[] {
     (node) => reports.byNode.get(node)?.interfaces !== undefined,
   );
   return [
-    "where evicted pods start again",
     "firewalls",
     ...(parts.bgp.peers.size > 0 ? ["the routers' policies"] : []),
     ...(knowsSubnets ? [] : ["the nodes' interfaces"]),
+    "where evicted pods start again",
   ];
 }
 

@@ -65,7 +65,7 @@ export function describeObstacle(
   const pin = `To make ${node} the Service's preferred node, add --pin.`;
   switch (obstacle.key) {
     case "interface":
-      return `${yields} ${node} isn't in its subnet. Choose a node that is.`;
+      return `${yields} ${node} isn't in the VIP's subnet.`;
     case "servingPenalty":
       return cannot(
         whyIneligible(node, group, view) ||
@@ -76,7 +76,7 @@ export function describeObstacle(
     case "lastResort":
       return (
         `${yields} ${node} is a control plane node that leads only as a last resort. ` +
-        `Choose another node, or set its label ${EXCLUDE_LABEL} to false.`
+        `To let it lead like a worker, set its label ${EXCLUDE_LABEL} to false.`
       );
     case "cordoned":
       return `${yields} ${node} is cordoned. Uncordon it first, or choose another node.`;

@@ -35,8 +35,7 @@ const anyService = fc.record({
   pin: fc.constantFrom(undefined, undefined, undefined, undefined, "node1", "node2", "gone"),
 });
 
-/** The description of a cluster with two or three nodes. */
-export const anyCluster = fc.record({
+const CLUSTER = {
   mode: fc.constantFrom("layer2", "layer2", "bgp"),
   edge: fc.constantFrom("unused", "unused", "required", "preferred"),
   aggregationLength: fc.constantFrom(32, 32, 24),
@@ -44,7 +43,21 @@ export const anyCluster = fc.record({
   formerLeader: fc.constantFrom(...NAMES),
   nodes: fc.array(anyNode, { minLength: 2, maxLength: 3 }),
   services: fc.array(anyService, { minLength: 1, maxLength: 3 }),
-});
+};
+/** Services that compete for the nodes of one IP. Pure chance rarely makes them. */
+const anyRival = fc
+  .tuple(anyService, fc.subarray(NAMES, { minLength: 2, maxLength: 2 }))
+  .map(([service, pods]) => ({ ...service, isLocal: true, shares: true, pods }));
+
+/** The description of a cluster with two or three nodes. */
+export const anyCluster = fc.oneof(
+  fc.record(CLUSTER),
+  fc.record({
+    ...CLUSTER,
+    nodes: fc.array(anyNode, { minLength: 3, maxLength: 3 }),
+    services: fc.array(anyRival, { minLength: 2, maxLength: 3 }),
+  }),
+);
 
 /** What `anyCluster` generates. */
 export type RandomCluster = typeof anyCluster extends fc.Arbitrary<infer T> ? T : never;

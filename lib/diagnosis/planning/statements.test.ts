@@ -1,4 +1,4 @@
-/** What `simulate drain`, `move`, `rebalance`, and `explain` state is true in random clusters. */
+/** What `simulate drain`, `move`, and `rebalance` state is true in random clusters. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { eligibilityOf } from "../../placement/eligibility.ts";
