@@ -28,6 +28,7 @@ const FILES = {
   rights: ["test/rights-of-run.test.ts"],
   /** Tests that need no cluster, but more time or more programs than `make test` has. */
   slow: [
+    "test/apiserver/applied-objects.test.ts",
     "test/apiserver/changing-commands.test.ts",
     "test/apiserver/controller-token.test.ts",
     "test/apiserver/down-node.test.ts",

@@ -17,12 +17,15 @@ export interface Result {
 /** How the fake surroundings of a command behave: the API server, the user, and the terminal. */
 export interface FakeOptions {
   readonly client?: FakeKubeClient;
+  readonly clock?: FakeClock;
   /** The user's answer to a prompt. Without one, there is no terminal. */
   readonly answer?: string;
   /** Returns what kubectl prints for these arguments. Without it, kubectl isn't installed. */
   readonly kubectl?: (args: readonly string[]) => string;
   /** The fake puts each archive that the command saves into this map, by path. */
   readonly archives?: Map<string, ReadonlyMap<string, string>>;
+  /** The text of each file that the command can read, by path. */
+  readonly files?: Readonly<Record<string, string>>;
   /** Called every 100 ms of fake time while the command runs, to let a test change the cluster. */
   readonly meanwhile?: (client: FakeKubeClient) => void;
   /** If set, standard output and standard error are a terminal with colors, of this width. */
@@ -51,7 +54,7 @@ export async function herald(
   options: FakeOptions = {},
 ): Promise<Result> {
   const client = options.client ?? new FakeKubeClient();
-  const clock = new FakeClock();
+  const clock = options.clock ?? new FakeClock();
   const snapshot = snapshotWith({
     configurationStates: [resource("controller", {}, { result: "Valid" })],
     ...changes,
@@ -99,6 +102,7 @@ export async function herald(
     catchInterrupt: (work) => work(options.interrupt ?? new AbortController().signal),
     kubectl,
     saveArchive,
+    readFiles: async (name) => [{ name, text: options.files?.[name] ?? "" }],
   };
   const state = { isRunning: true };
   const act = options.act ?? runCommand;

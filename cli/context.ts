@@ -37,6 +37,12 @@ export interface PageFiles {
 /** Standard output or standard error. Only a terminal has `columns` and `getColorDepth`. */
 export type Stream = StricliProcess["stdout"] & { readonly columns?: number };
 
+/** The text of a file, with the name by which messages call it. */
+export interface TextFile {
+  readonly name: string;
+  readonly text: string;
+}
+
 /** A command's access to the outside world: the terminal, the clock, the cluster, and files. */
 export interface CliContext extends CommandContext {
   readonly process: StricliProcess & { readonly stdout: Stream; readonly stderr: Stream };
@@ -63,6 +69,15 @@ export interface CliContext extends CommandContext {
    * @throws CliError if the file exists
    */
   readonly saveArchive: (path: string, files: ReadonlyMap<string, string>) => Promise<void>;
+  /**
+   * Reads a file, the YAML and JSON files of a directory, or for "-", standard input.
+   *
+   * @throws CliError if one can't be read
+   */
+  readonly readFiles: (
+    path: string,
+    options: { readonly recursive: boolean },
+  ) => Promise<TextFile[]>;
   /** Prompts the user on standard error. Undefined if standard input isn't a terminal. */
   readonly prompt: (text: string) => Promise<string | undefined>;
   /** Shows a spinner with this text if standard error is a terminal. Undefined removes it. */

@@ -11,6 +11,14 @@ import { herald, NAMES_CLUSTER } from "./command-fake.ts";
 
 const GUIDE = join(import.meta.dirname, "../docs/guides/use-the-kubectl-plugin.md");
 const OWN = "metallb-system";
+const FILES = {
+  change: `{ apiVersion: v1, kind: Service, metadata: { name: new }, spec: { type: LoadBalancer } }
+---
+apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata: { name: pool, namespace: ${OWN} }
+spec: { addresses: [10.0.0.0/24], serviceAllocation: { namespaceSelectors: [{}] } }`,
+};
 
 /** The words in backticks, for each cell of each row of the guide's table of permissions. */
 const ROWS = (/^\| Verbs .*\n.*\n((?:\|.*\n)+)/m.exec(readFileSync(GUIDE, "utf8"))?.[1] ?? "")
@@ -76,11 +84,17 @@ test.each([
   ["doctor", "Not checked, because you lack the RBAC permission"],
   ["explain web", "is reachable"],
   ["simulate drain node1", "node1"],
+  ["simulate apply -f change", "No errors"],
+  ["simulate delete svc/web", "No errors"],
   ["rebalance --drain node1 --dry-run", "node1"],
   ["bundle", "Wrote"],
   ["version", "Plugin"],
 ])("%s works", async (words, expected) => {
-  const result = await herald(words, {}, { client: restricted(""), kubectl: () => "{}" });
+  const result = await herald(
+    words,
+    {},
+    { client: restricted(""), kubectl: () => "{}", files: FILES },
+  );
   const err = words.startsWith("rebalance") ? NAMES_CLUSTER : "";
   expect(result).toMatchObject({ code: 0, err, out: expect.stringContaining(expected) });
 });

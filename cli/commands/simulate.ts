@@ -1,11 +1,12 @@
 /** `kubectl herald simulate`: what a change will do. Its commands change nothing. */
 import { buildRouteMap } from "@stricli/core";
+import { applyCommand, deleteCommand } from "./simulate-change.ts";
 import { drainCommand } from "./simulate-drain.ts";
 
-/** The command group `simulate`, whose only command is `simulate drain NODE`. */
+/** The command group `simulate`. */
 export const simulateCommands = buildRouteMap({
-  routes: { drain: drainCommand },
+  routes: { apply: applyCommand, delete: deleteCommand, drain: drainCommand },
   docs: {
-    brief: "Show which addresses a drain moves: 'simulate drain NODE'",
+    brief: "Show what a change will do, before you make it",
   },
 });

@@ -121,7 +121,7 @@ describe("completion", () => {
     ["explain ", "web :4"],
     ["explain svc/", "svc/web :4"],
     ["-n shop explain ", "cart :4"],
-    ["simulate d", "drain :4"],
+    ["simulate d", "delete drain :4"],
     ["simulate drain node2", "node2 :4"],
     ["bundle -f ", ":0"],
     ["status --output j", "json :4"],

@@ -128,5 +128,6 @@ export function withoutGuesses(failure: Explanation, { chosen }: AssignedService
     reason === "NoPodOnLeader"
       ? "Its externalTrafficPolicy is Local, but its traffic goes to a node without a ready pod."
       : mask(failure.message);
-  return { reason, message, nextStep: mask(failure.nextStep) };
+  // A command is about the live cluster, so it's left out, and with it the step that introduces it.
+  return { reason, message, nextStep: failure.command === undefined ? mask(failure.nextStep) : "" };
 }

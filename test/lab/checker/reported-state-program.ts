@@ -132,6 +132,7 @@ function contextOf(reader: KubeClient, output: string[] = []): CliContext {
     }),
     progress: () => undefined,
     kubectl: unused,
+    readFiles: unused,
     saveArchive: unused,
     prompt: unused,
     catchInterrupt: unused,

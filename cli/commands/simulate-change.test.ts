@@ -1,0 +1,289 @@
+import { dump } from "js-yaml";
+import { describe, expect, test } from "vitest";
+import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
+import { endpoints, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
+import { namespaces, type Service } from "../../lib/kube/objects.ts";
+import { herald, type Result } from "../command-fake.ts";
+
+const IPS = "metallb.io/loadBalancerIPs";
+const POOL = "metallb.io/address-pool";
+
+function stored(name: string, ip?: string, annotations: Record<string, string> = {}): Service {
+  const record = ip === undefined ? {} : { "metallb.io/ip-allocated-from-pool": "pool" };
+  return service(name, ip, {
+    clusterIPs: ["10.96.0.1"],
+    annotations: { ...record, ...annotations },
+  });
+}
+
+/** The pool "pool" has 10.0.0.0/24, and the L2Advertisement "layer2" names it. */
+const CLUSTER: Partial<Snapshot> = {
+  services: [stored("web", "10.0.0.1"), stored("db", "10.0.0.200")],
+  endpointSlices: [endpoints("web", "node1"), endpoints("db", "node2")],
+};
+const PEER = { myASN: 64_512, peerASN: 64_513, peerAddress: "10.0.0.254" };
+const WITH_BGP = { bgpPeers: [resource("router", PEER)], bgpAdvertisements: [resource("bgp", {})] };
+
+function own(kind: string, name: string, spec: object): object {
+  const metadata = { name, namespace: "metallb-system" };
+  return { apiVersion: "metallb.io/v1beta1", kind, metadata, spec };
+}
+
+function pool(name: string, range: string, spec: object = {}): object {
+  return own("IPAddressPool", name, { addresses: [range], ...spec });
+}
+
+function manifest(name: string, annotations: object = {}, more: object = {}): object {
+  const spec = { type: "LoadBalancer", ports: [{ port: 80 }], selector: { app: name }, ...more };
+  return { apiVersion: "v1", kind: "Service", metadata: { name, annotations }, spec };
+}
+
+const FOR_ALL_POOLS = own("L2Advertisement", "layer2", {});
+
+function run(
+  words: string,
+  objects: readonly object[] = [],
+  cluster: Partial<Snapshot> = {},
+): Promise<Result> {
+  const files = { file: objects.map((each) => dump(each)).join("---\n") };
+  return herald(`simulate ${words}`, { ...CLUSTER, ...cluster }, { files });
+}
+
+/** The exit code, and each effect as "severity name reason". */
+async function judge(...[words, ...rest]: Parameters<typeof run>): Promise<unknown[]> {
+  const { code, out, err } = await run(`${words} -o json`, ...rest);
+  expect(err).toBe("");
+  const effects: Effect[] = JSON.parse(out).effects;
+  return [code, ...effects.map((each) => `${each.severity} ${each.subject.name} ${each.reason}`)];
+}
+
+describe("simulate apply", () => {
+  test.each<[string, object[], unknown[]]>([
+    [
+      "a split of a pool",
+      [pool("upper", "10.0.0.128/25"), pool("pool", "10.0.0.0/25"), FOR_ALL_POOLS],
+      [0],
+    ],
+    [
+      "a split that the advertisement doesn't follow",
+      [pool("upper", "10.0.0.128/25"), pool("pool", "10.0.0.0/25")],
+      [1, "error db NoLongerAnnounced"],
+    ],
+    [
+      "two new pools that overlap",
+      [pool("red", "10.1.0.0/28"), pool("blue", "10.1.0.8/29")],
+      [1, "error blue Conflict"],
+    ],
+    ["a smaller pool", [pool("pool", "10.0.0.0/25")], [1, "error db ChangesAddress"]],
+    [
+      "an invalid pool, whose last version stays",
+      [pool("pool", "10.0.0.300")],
+      [1, "error pool Invalid"],
+    ],
+    ["a CIDR with host bits", [pool("pool", "10.0.0.240/24")], [0, "warning pool HostBits"]],
+    [
+      "a pool in another namespace",
+      [{ ...pool("new", "10.1.0.0/28"), metadata: { name: "new" } }],
+      [1, "error new WrongNamespace"],
+    ],
+    ["a new Service", [manifest("new")], [0, "note new GetsAddress"]],
+    [
+      "a new Service that requests a used IP",
+      [manifest("new", { [IPS]: "10.0.0.1" })],
+      [1, "error new StaysPending"],
+    ],
+    [
+      "a new Service in a pool without an advertisement",
+      [pool("other", "10.1.0.0/28"), manifest("new", { [POOL]: "other" })],
+      [0, "warning new NotAnnounced", "note new GetsAddress"],
+    ],
+    [
+      "a request for a free IP",
+      [manifest("web", { [IPS]: "10.0.0.9" })],
+      [0, "note web ChangesAddress"],
+    ],
+    [
+      "a request for a used IP",
+      [manifest("web", { [IPS]: "10.0.0.200" })],
+      [1, "error web RequestRefused"],
+    ],
+    [
+      "a swap",
+      [manifest("web", { [IPS]: "10.0.0.200" }), manifest("db", { [IPS]: "10.0.0.1" })],
+      [0, "note db ChangesAddress", "note web ChangesAddress"],
+    ],
+    [
+      "a Service that becomes a ClusterIP",
+      [manifest("web", {}, { type: "ClusterIP" })],
+      [0, "note web ReleasesAddress"],
+    ],
+    [
+      "an unchanged manifest beside a smaller pool",
+      [manifest("db"), pool("pool", "10.0.0.0/25")],
+      [1, "error db ChangesAddress"],
+    ],
+  ])("%s", async (_, objects, expected) => {
+    expect(await judge("apply -f file", objects)).toEqual(expected);
+  });
+
+  test("says what happens and why, but names no IP that Herald chooses", async () => {
+    const deployment = { apiVersion: "apps/v1", kind: "Deployment" };
+    const objects = [
+      pool("pool", "10.0.0.0/25"),
+      pool("other", "10.1.0.0/28"),
+      manifest("new", { [POOL]: "other" }),
+      deployment,
+    ];
+    const { out } = await run("apply -f file", objects);
+    expect(out).toContain(
+      "ERROR  Service default/db: ChangesAddress\n" +
+        '  Would lose 10.0.0.200, and have a free IPv4 address from pool "other". ' +
+        "10.0.0.200 isn't in any IPAddressPool.",
+    );
+    expect(out).toContain('No L2Advertisement or BGPAdvertisement includes pool "other"');
+    expect(out).toContain("2 errors, 1 warning. Checked 3 objects against 3 Services. Skipped 1");
+    expect(out).toMatch(/\nNot checked: .*firewall.*\n$/);
+    expect(out).not.toMatch(/10\.1\.0\.|this command/);
+  });
+
+  test("the reason why a new Service isn't announced doesn't name its IP", async () => {
+    const objects = [manifest("new"), own("BGPAdvertisement", "bgp", { peers: ["ruter"] })];
+    const { out } = await run("apply -f file", objects, { ...WITH_BGP, l2Advertisements: [] });
+    expect(out).toContain("No router gets a route to its new IP. BGPAdvertisement");
+    expect(out).toContain("No router gets a route to 10.0.0.1.");
+  });
+
+  test("a misspelled peer is an error, also while layer 2 mode still serves", async () => {
+    const misspelled = [own("BGPAdvertisement", "bgp", { peers: ["ruter"] })];
+    for (const [l2Advertisements, reason] of [
+      [[], "NoLongerAnnounced"],
+      [[resource("all", {})], "LosesMode"],
+    ] as const) {
+      expect(await judge("apply -f file", misspelled, { ...WITH_BGP, l2Advertisements })).toEqual([
+        1,
+        `error db ${reason}`,
+        `error web ${reason}`,
+        "warning bgp UnknownName",
+      ]);
+    }
+  });
+
+  test("faults that exist already, and a swap that is under way, aren't the change's", async () => {
+    const cluster = {
+      pools: [
+        resource("pool", { addresses: ["10.0.0.0/24"] }),
+        resource("broken", { addresses: [] }),
+      ],
+      services: [
+        stored("web", "10.0.0.1", { [IPS]: "10.0.0.200" }),
+        stored("db", "10.0.0.200", { [IPS]: "10.0.0.1" }),
+        stored("stuck", undefined, { [POOL]: "none" }),
+      ],
+    };
+    expect(await judge("apply -f file", [FOR_ALL_POOLS], cluster)).toEqual([
+      0,
+      "warning broken Invalid",
+      "warning stuck StaysPending",
+    ]);
+    expect((await run("apply -f file", [FOR_ALL_POOLS], cluster)).out).toContain(
+      "the last valid version of IPAddressPool broken",
+    );
+  });
+
+  test("the repair of a pool during a grace period is no harm", async () => {
+    const pools = [resource("pool", { addresses: ["10.0.0.0/25"] })];
+    expect(await judge("apply -f file", [pool("pool", "10.0.0.0/24")], { pools })).toEqual([
+      0,
+      "note db GetsAddress",
+    ]);
+  });
+
+  test("a Service that requests its pool as before doesn't ask to move", async () => {
+    const services = [stored("db", "10.0.0.200", { [POOL]: "pool" })];
+    const split = [pool("upper", "10.0.0.128/25"), pool("pool", "10.0.0.0/25"), FOR_ALL_POOLS];
+    expect(
+      await judge("apply -f file", [...split, manifest("db", { [POOL]: "pool" })], { services }),
+    ).toEqual([1, "error db ChangesAddress"]);
+  });
+
+  test("--prune judges a renaming as one change, and keeps the Helm value's pool", async () => {
+    const ofHelm = resource("herald", { addresses: ["10.2.0.0/28"] });
+    ofHelm.metadata.annotations = { [LAST_APPLIED_SPEC]: "{}" };
+    const cluster = { pools: [resource("pool", { addresses: ["10.0.0.0/24"] }), ofHelm] };
+    const renamed = [pool("lan", "10.0.0.0/24"), FOR_ALL_POOLS];
+    expect(await judge("apply -f file", renamed, cluster)).toEqual([1, "error lan Conflict"]);
+    const { code, out } = await run("apply -f file --prune -o json", renamed, cluster);
+    expect([code, JSON.parse(out)]).toMatchObject([
+      0,
+      { safe: true, effects: [], deleted: ["IPAddressPool metallb-system/pool"] },
+    ]);
+  });
+
+  test("it needs the list of Namespaces only if a pool selects by their labels", async () => {
+    const client = new FakeKubeClient();
+    const list = client.list.bind(client);
+    client.list = async (type, options) => {
+      if (type.kind !== namespaces.kind || options?.fieldSelector !== undefined) {
+        return list(type, options);
+      }
+      throw new KubeError({ code: 403, reason: "Forbidden", message: "can't list namespaces" });
+    };
+    const runWith = (spec: object): Promise<Result> =>
+      herald("simulate apply -f -", CLUSTER, {
+        client,
+        files: { "-": dump(pool("new", "10.1.0.0/28", spec)) },
+      });
+    const serviceAllocation = { namespaceSelectors: [{ matchLabels: { team: "a" } }] };
+    expect(await runWith({})).toMatchObject({ code: 0 });
+    expect(await runWith({ serviceAllocation })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("can't list namespaces"),
+    });
+    expect(new Set(client.calls.map(({ verb }) => verb))).toEqual(new Set(["list"]));
+  });
+});
+
+describe("simulate delete", () => {
+  test.each<[string, Partial<Snapshot>, unknown[]]>([
+    [
+      "ipaddresspool/pool",
+      {},
+      [1, "error db LosesAddress", "error web LosesAddress", "warning layer2 UnknownName"],
+    ],
+    [
+      "L2Advertisement/layer2",
+      {},
+      [1, "error db NoLongerAnnounced", "error web NoLongerAnnounced"],
+    ],
+    [
+      "l2advertisements.metallb.io/layer2",
+      WITH_BGP,
+      [0, "warning db LosesMode", "warning web LosesMode"],
+    ],
+    ["svc/web", {}, [0, "note web ReleasesAddress"]],
+    [
+      "ns/default svc/db",
+      { namespaces: [{ metadata: { name: "default" } }] },
+      [1, "error web LosesAddress", "note db ReleasesAddress"],
+    ],
+    ["-f file", {}, [0, "warning gone NotFound", "note web ReleasesAddress"]],
+  ])("%s", async (words, cluster, expected) => {
+    expect(await judge(`delete ${words}`, [manifest("web"), manifest("gone")], cluster)).toEqual(
+      expected,
+    );
+  });
+});
+
+test.each([
+  ["apply", "Name the manifests with -f"],
+  ["apply -f file --prune", "Found no objects in file."],
+  ["delete", "Name the objects"],
+  ["delete pool", "Write KIND/NAME"],
+  ["delete ipaddresspool/poll", "Can't find IPAddressPool metallb-system/poll."],
+])("simulate %s has no result", async (words, message) => {
+  expect(await run(words)).toEqual({ code: 2, out: "", err: expect.stringContaining(message) });
+});

@@ -1,0 +1,82 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import { readManifestFiles } from "./manifest-files.ts";
+import { type Manifests, parseManifests } from "./manifests.ts";
+
+const POOL = `apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata:
+  name: lan
+spec:
+  addresses:
+    - 10.0.0.0/24
+  autoAssign: false
+`;
+const METADATA = { name: "lan" };
+const SPEC = { addresses: ["10.0.0.0/24"], autoAssign: false };
+const ITEM = { metadata: METADATA, spec: SPEC };
+const OBJECT = { apiVersion: "metallb.io/v1beta1", kind: "IPAddressPool", ...ITEM };
+
+const parse = (text: string): Manifests => parseManifests([{ name: "lb.yaml", text }], "lb");
+
+test.each([
+  ["clean YAML", POOL],
+  ["a byte order mark", `\uFEFF${POOL}`],
+  ["CRLF", `---\n${POOL}---\n`.replaceAll("\n", "\r\n")],
+  ["comments", `# Pools\n${POOL.replaceAll("\n", " # why\n")}`],
+  ["empty documents", `---\n---\n# Source: a.yaml\n---\n${POOL}---\n\n...\n`],
+  ["a boolean of YAML 1.1", POOL.replace("false", "no")],
+  ["a merge key", POOL.replace("autoAssign: false", "<<: { autoAssign: false }")],
+  ["JSON with a byte order mark and tabs", `\uFEFF${JSON.stringify(OBJECT, undefined, "\t")}`],
+  ["a List", JSON.stringify({ apiVersion: "v1", kind: "List", items: [OBJECT] })],
+  [
+    "a list of one kind",
+    JSON.stringify({ apiVersion: OBJECT.apiVersion, kind: "IPAddressPoolList", items: [ITEM] }),
+  ],
+])("reads %s", (_, text) => {
+  const object = { metadata: { ...METADATA, namespace: "lb" }, spec: SPEC };
+  expect(parse(text)).toEqual({ manifests: [{ list: "pools", object }], skipped: [] });
+});
+
+test("skips other kinds, also a Service of another group", () => {
+  const text =
+    "{ apiVersion: serving.knative.dev/v1, kind: Service }\n---\n{ apiVersion: v1, kind: Pod }";
+  expect(parse(text)).toEqual({ manifests: [], skipped: ["Service", "Pod"] });
+});
+
+const SERVICE = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\n";
+
+test.each([
+  [POOL.replace("  autoAssign", "\tautoAssign"), /lb.yaml, line 8: /],
+  [`${POOL}${POOL}`, /lb.yaml, line 9: duplicated mapping key/],
+  [`---\n---\n${POOL}---\nreplicas: 3\n`, /line 12: .* apiVersion is missing/],
+  ["just text", /line 1: .* the object must be a map/],
+  [POOL.replace("IPAddressPool", "IPAdressPool"), /"IPAdressPool" isn't one of Herald's/],
+  [POOL.replace("name: lan", "nme: lan"), /metadata.name is missing/],
+  [`${SERVICE}  labels: { public: yes }\nspec: {}`, /metadata.labels.public must be a string/],
+  [`${SERVICE}spec: { type: Loadbalancer }`, /spec.type must be one of .*LoadBalancer/],
+  [`${SERVICE}spec: { ports: 80 }`, /spec.ports must be a list/],
+])("names the file and the line of a mistake: %#", (text, message) => {
+  expect(() => parse(text)).toThrow(message);
+});
+
+test("reads a file, the manifests of a directory, and standard input", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "herald-manifests-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, "sub.yaml"));
+  for (const name of ["b.yml", "a.json", "README.md", "sub.yaml/c.yaml"]) {
+    writeFileSync(join(folder, name), name);
+  }
+  const stdin = (): Readable => Readable.from(["piped"]);
+  const read = async (path: string, recursive = false): Promise<string[]> =>
+    (await readManifestFiles(path, { recursive, stdin })).map(({ text }) => text);
+
+  expect(await read(folder)).toEqual(["a.json", "b.yml"]);
+  expect(await read(folder, true)).toEqual(["a.json", "b.yml", "sub.yaml/c.yaml"]);
+  expect(await read(join(folder, "README.md"))).toEqual(["README.md"]);
+  expect(await read("-")).toEqual(["piped"]);
+  await expect(read(join(folder, "none"))).rejects.toThrow(/Can't read .*none/);
+});

@@ -1,0 +1,188 @@
+/**
+ * Lets `simulate apply` and `simulate delete` judge random changes, makes them, and compares what
+ * the commands state with what the real controller and speakers then do.
+ */
+
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { Allocator } from "../../lib/allocator/allocator.ts";
+import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
+import { familyOf } from "../../lib/net/ip-address.ts";
+import { histories } from "../seed.ts";
+import { type ActualService, type ActualState, PredictedCluster } from "./predicted-cluster.ts";
+import { history, type TestChange } from "./random-changes.ts";
+
+type History = typeof history extends fc.Arbitrary<infer T> ? T : never;
+type Predict = (cluster: PredictedCluster, change: TestChange) => Promise<readonly Effect[]>;
+
+/** A change, what the command has stated about it, and what has happened. */
+interface Trial {
+  readonly change: TestChange;
+  readonly effects: readonly Effect[];
+  readonly before: ActualState;
+  readonly after: ActualState;
+}
+
+const NOTHING: ActualService = {
+  addresses: [],
+  pool: undefined,
+  layer2: [],
+  bgp: [],
+  isGranted: true,
+};
+const IP = /10\.0\.0\.\d+|fd00::\w+/g;
+
+/** The facts that the effects state, in the words of `factsOf`. */
+function statementsOf(effects: readonly Effect[]): string[] {
+  return effects.flatMap(({ subject: { kind, namespace, name }, reason, message }) => {
+    if (reason === "Invalid" || reason === "Conflict") return [`${kind} ${name} is invalid`];
+    if (kind !== "Service") return [];
+    const lost = /^Would (?:lose|release) (.*?),/.exec(message)?.[1]?.match(IP) ?? [];
+    const facts = [
+      ...lost.map((ip) => `loses ${ip}`),
+      ...(/stay pending|have no IP/.test(message) ? ["is pending"] : []),
+      ...(reason === "NoLongerAnnounced" ? ["is no longer announced"] : []),
+      ...(reason === "NotAnnounced" ? ["gets an unannounced IP"] : []),
+      ...(reason === "LosesMode" ? ["loses a mode"] : []),
+    ];
+    return facts.map((fact) => `${namespace}/${name} ${fact}`);
+  });
+}
+
+/** What has happened between two states. */
+function factsOf(before: ActualState, after: ActualState): string[] {
+  const keys = new Set([...before.services.keys(), ...after.services.keys()]);
+  const ofServices = [...keys].flatMap((key) => {
+    const [old = NOTHING, now] = [before.services.get(key), after.services.get(key)];
+    const lost = old.addresses.filter((ip) => now?.addresses.includes(ip) !== true);
+    const facts = [
+      ...lost.map((ip) => `loses ${ip}`),
+      ...(now?.addresses.length === 0 ? ["is pending"] : []),
+      ...trafficFactsOf(old, now ?? NOTHING),
+    ];
+    return facts.map((fact) => `${key} ${fact}`);
+  });
+  return [...ofServices, ...[...after.invalid].map((resource) => `${resource} is invalid`)];
+}
+
+function trafficFactsOf(old: ActualService, now: ActualService): string[] {
+  const inFamily = (ips: readonly string[], ip: string): boolean =>
+    ips.map(familyOf).includes(familyOf(ip));
+  const served = [...now.layer2, ...now.bgp];
+  const unserved = now.addresses.filter((ip) => !served.includes(ip));
+  if (unserved.some((ip) => inFamily([...old.layer2, ...old.bgp], ip))) {
+    return ["is no longer announced"];
+  }
+  if (unserved.some((ip) => !inFamily(old.addresses, ip))) return ["gets an unannounced IP"];
+  const losesMode = (["layer2", "bgp"] as const).some((mode) =>
+    served.some((ip) => inFamily(old[mode], ip) && !inFamily(now[mode], ip)),
+  );
+  return losesMode ? ["loses a mode"] : [];
+}
+
+/** The IPs and the pool that an effect promises a Service. Undefined if it promises none. */
+function promiseIn({
+  subject,
+  message,
+}: Effect): { key: string; names: string; pool: string } | undefined {
+  const [, names = "", pool] =
+    /^Would (?:lose [^,]*, and )?have ([^,]*?) from pool "(.*?)"/.exec(message) ?? [];
+  return pool === undefined
+    ? undefined
+    : { key: `${subject.namespace}/${subject.name}`, names, pool };
+}
+
+/**
+ * The Services whose free IP the order of events has decided, which the commands say they can't
+ * check: those that have traded places in the wait for an IP, and those that took one from another
+ * pool while only a part of the change had arrived.
+ */
+function decidedByOrder({ change, effects, after }: Trial): Set<string> {
+  const stated = new Set(
+    statementsOf(effects)
+      .filter((each) => each.endsWith("is pending"))
+      .map(serviceIn),
+  );
+  const actual = new Set(
+    [...after.services].filter(([, { addresses }]) => addresses.length === 0).map(([key]) => key),
+  );
+  const traded = stated.size === actual.size ? stated.symmetricDifference(actual) : [];
+  const early = effects
+    .flatMap((effect) => promiseIn(effect) ?? [])
+    .filter(
+      ({ key, names, pool }) =>
+        names.includes("a free") && !actual.has(key) && after.services.get(key)?.pool !== pool,
+    )
+    .map(({ key }) => key);
+  return new Set([...traded, ...(change.manifests.length > 1 ? early : [])]);
+}
+
+function serviceIn(fact: string): string {
+  return fact.split(" ", 1).join();
+}
+
+/** Expects that the effects state all facts and no others, and that their promises are kept. */
+function expectSame(trial: Trial): void {
+  const { effects, before, after } = trial;
+  const uncertain = decidedByOrder(trial);
+  const isCertain = (fact: string): boolean =>
+    / loses [\df]/.test(fact) || !uncertain.has(serviceIn(fact));
+  expect(new Set(statementsOf(effects).filter(isCertain))).toEqual(
+    new Set(factsOf(before, after).filter(isCertain)),
+  );
+  for (const effect of effects) {
+    const promise = promiseIn(effect);
+    if (promise === undefined || uncertain.has(promise.key)) continue;
+    const { key, names, pool } = promise;
+    const actual = after.services.get(key);
+    const addresses = expect.arrayContaining(names.match(IP) ?? []);
+    expect(actual, effect.message).toMatchObject({ pool, addresses });
+    expect(actual?.addresses, effect.message).toHaveLength(names.split(" and ").length);
+    if (effect.reason === "RequestRefused") expect(actual?.isGranted, effect.message).toBe(false);
+  }
+}
+
+/** Runs a history, and returns the reasons of all effects. */
+async function check(
+  { configuration, services, podNodes, changes }: History,
+  predict: Predict,
+): Promise<string[]> {
+  const cluster = new PredictedCluster();
+  const reasons: string[] = [];
+  await cluster.start(configuration);
+  try {
+    await cluster.make({ verb: "apply", manifests: services }, podNodes);
+    for (const change of changes) {
+      await cluster.deleteInvalid();
+      const before = cluster.actual();
+      const effects = await predict(cluster, change);
+      await cluster.make(change);
+      expectSame({ change, effects, before, after: cluster.actual() });
+      reasons.push(...effects.map(({ reason }) => reason));
+    }
+  } finally {
+    await cluster.stop();
+  }
+  return reasons;
+}
+
+test("the controller and the speakers do what the commands state", async () => {
+  const reasons = new Set<string>();
+  const property = fc.asyncProperty(history, async (each) => {
+    const found = await check(each, (cluster, change) => cluster.predict(change));
+    for (const reason of found) reasons.add(reason);
+  });
+  await fc.assert(property, histories(40));
+  const usual = ["ChangesAddress", "LosesAddress", "StaysPending", "NoLongerAnnounced", "Conflict"];
+  expect([...reasons]).toEqual(expect.arrayContaining(usual));
+});
+
+test("it catches a prediction that doesn't free the IP of a deleted Service", async () => {
+  const withBug: Predict = async (cluster, change) => {
+    const bug = vi.spyOn(Allocator.prototype, "release").mockReturnValue([]);
+    return cluster.predict(change).finally(() => bug.mockRestore());
+  };
+  const property = fc.asyncProperty(history, async (each) => void (await check(each, withBug)));
+  const { errorInstance } = await fc.check(property, { seed: 1, numRuns: 200, endOnFailure: true });
+  expect(errorInstance).toMatchObject({ name: "AssertionError" });
+});
