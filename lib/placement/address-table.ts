@@ -10,13 +10,19 @@
  * go down with the pods of another.
  *
  * An address that a Service has gained joins its group only after a check for conflicts, so that a
- * conflict can't stop the other address. Until then, only the node that checks it has a row for it.
+ * conflict can't stop the other address. Until then, it's a group of its own.
  */
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
 import { isSameExcept } from "../same-fields.ts";
 import type { ClientSample } from "./client-sample.ts";
-import { type Announcement, type Candidate, joinInterfaces } from "./eligibility.ts";
+import {
+  type Announcement,
+  type Candidate,
+  joinInterfaces,
+  withoutPreferredNode,
+  withPreferredNode,
+} from "./eligibility.ts";
 import { servingPenaltiesOf } from "./serving-penalty.ts";
 
 /** A VIP, and the nodes that may announce it. */
@@ -76,7 +82,7 @@ export type TableChange = readonly [key: string, announcement: Announcement | un
 export class AddressTable {
   readonly #services = new Map<string, Announcement>();
   readonly #servicesByAddress = new Map<string, Set<string>>();
-  /** For each address that this node checks for conflicts, the Services that have gained it. */
+  /** For each address that has yet to pass its check, the Services that have gained it. */
   readonly #servicesByCheck = new Map<string, Set<string>>();
   readonly #rows = new Map<string, AddressRow>();
   readonly #node: string | undefined;
@@ -144,7 +150,7 @@ export class AddressTable {
       if (isSameExcept(this.#services.get(key), announcement, "isReplaceable")) continue;
       for (const each of [this.#services.get(key), announcement]) {
         for (const address of each?.addresses ?? []) touched.add(address);
-        if (each?.addressToCheck !== undefined) touched.add(each.addressToCheck);
+        if (each?.toCheck !== undefined) touched.add(each.toCheck.address);
       }
       this.#replace(key, announcement);
     }
@@ -185,17 +191,21 @@ export class AddressTable {
   *#entriesOf(
     announcement: Announcement | undefined,
   ): Iterable<[Map<string, Set<string>>, string]> {
-    const { addresses = [], addressToCheck } = announcement ?? {};
+    const { addresses = [], toCheck } = announcement ?? {};
     for (const address of addresses) yield [this.#servicesByAddress, address];
-    if (addressToCheck !== undefined) yield [this.#servicesByCheck, addressToCheck];
+    if (toCheck !== undefined) yield [this.#servicesByCheck, toCheck.address];
   }
 
-  /** The row of the address if this node checks it. No other node is a candidate. */
+  /**
+   * The row of a gained address, if it is one. It prefers the leader of the Service's other
+   * address, so that nothing moves when the two join.
+   */
   #rowsToCheck(address: string): AddressRow[] {
-    const [key = ""] = this.#servicesByCheck.get(address) ?? [];
+    const [key = ""] = this.servicesOf(address);
     const announcement = this.#services.get(key);
     if (announcement === undefined) return [];
-    const candidates = announcement.candidates.filter(({ node }) => node === this.#node);
+    const unpinned = withoutPreferredNode(announcement.candidates);
+    const candidates = withPreferredNode(unpinned, announcement.toCheck?.leader);
     const sample = this.#sampleOf(address);
     return [{ address, group: address, candidates, sample, isReplaceable: true }];
   }

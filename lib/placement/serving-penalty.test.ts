@@ -39,3 +39,8 @@ test("a new Service only chooses among the nodes that were best before", () => {
     }),
   );
 });
+
+test("a Service that deletes its sharing key doesn't draw the IP away", () => {
+  const sharers = [{ nodes: new Set(["a"]) }, { seniorityKey: "2026", nodes: new Set(["b"]) }];
+  expect(servingPenaltiesOf(["a", "b"], sharers).get("b")).toBe(0);
+});

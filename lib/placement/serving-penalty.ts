@@ -43,5 +43,7 @@ export function servingPenaltiesOf(
 export function seniorFirst<T extends Pick<ServiceOnSharedIp, "seniorityKey">>(
   sharers: readonly T[],
 ): T[] {
-  return sharers.toSorted((a, b) => compareText(a.seniorityKey ?? "", b.seniorityKey ?? ""));
+  // A Service without a key has stopped sharing, and is about to lose the IP.
+  // So it comes last: "~" follows all digits.
+  return sharers.toSorted((a, b) => compareText(a.seniorityKey ?? "~", b.seniorityKey ?? "~"));
 }

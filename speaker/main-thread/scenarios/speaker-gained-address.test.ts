@@ -60,13 +60,13 @@ function reporters(): string[] {
 test.each([
   [FIRST, SECOND],
   [SECOND, FIRST],
-])("the leader of %s checks %s alone, and then they move together", async (old, gained) => {
+])("the leader of %s checks %s, and then they move together", async (old, gained) => {
   addService(cluster.api, "svc1", old);
   await cluster.start(...NODES);
   await assign(gained);
   expect(leadersOf(old)).toHaveLength(1);
   expect([groupsOf(gained), leadersOf(gained), reporters()]).toEqual([
-    [gained],
+    [gained, gained, gained],
     leadersOf(old),
     leadersOf(old),
   ]);
@@ -86,6 +86,14 @@ test("the check follows the other address to its next leader", async () => {
     ["node3"],
     ["node3"],
   ]);
+});
+
+test("another node can check the address, if the leader has no interface for it", async () => {
+  addService(cluster.api, "svc1", FIRST);
+  await cluster.start(...NODES);
+  await assign(SECOND);
+  const { candidates = [] } = cluster.threads.get("node1")?.rows.get(SECOND) ?? {};
+  expect(candidates.map(({ node }) => node)).toEqual(NODES);
 });
 
 test("an address that another Service has stays where it is, and has passed", async () => {

@@ -3,7 +3,7 @@
  * address doesn't move with the other one until it has passed the check for conflicts:
  *
  * 1. The controller records in the Service's condition that the address is new.
- * 2. The leader of the other address holds an election for it alone, and so probes for conflicts.
+ * 2. The speakers hold an election for it alone, whose winner probes for conflicts.
  * 3. Once a node announces the address, it says so in its SpeakerStatus.
  * 4. The controller deletes its record, and the address joins the other one on all nodes.
  */
@@ -23,12 +23,10 @@ export interface GainedAddressesOptions {
   readonly leads: (address: string) => boolean;
   /** The Services ("namespace/name") that this node advertises over BGP. */
   readonly advertised: () => readonly string[];
-  /** Updates the address table for this Service. */
-  readonly reconcile: (service: string) => void;
   readonly report: (status: SpeakerStatus) => void;
 }
 
-/** Starts the checks of gained addresses on this node, and reports those that it announces. */
+/** Reports the gained addresses that this node announces. */
 export class GainedAddresses {
   readonly #options: GainedAddressesOptions;
   /** Each Service's gained address, while the controller records it as new. */
@@ -46,15 +44,8 @@ export class GainedAddresses {
     else this.#ofService.set(keyOf(object), address);
   }
 
-  /** Lets the check of a gained address follow the leader of the Service's other address. */
-  onThreadMessage(message: FromPacketThread): void {
-    if (message.kind !== "leads" && message.kind !== "lost" && message.kind !== "blocked") return;
-    if (this.#ofService.size === 0) return;
-    const { table, reconcile } = this.#options;
-    for (const key of table.servicesOf(message.address)) {
-      if (this.#ofService.has(key)) reconcile(key);
-    }
-    this.changed();
+  onThreadMessage({ kind }: FromPacketThread): void {
+    if (kind === "leads") this.changed();
   }
 
   /** Updates the report soon. Call it when the address table or the BGP routes have changed. */

@@ -42,7 +42,7 @@ async function reconciledAfter(
     table: new AddressTable(),
     services: { get: () => service, list: () => [service] },
     nodeOfMetalLb: () => undefined,
-    leads: () => false,
+    leaderOf: () => undefined,
     send: () => {},
     onReconciled: (keys) => reconciled.push(...keys),
   });

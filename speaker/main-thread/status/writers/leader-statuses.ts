@@ -116,6 +116,14 @@ export class LeaderStatuses {
     return undefined;
   }
 
+  /** The node in the Service's newest ServiceL2Status. */
+  leaderOf(service: string): string | undefined {
+    const statuses = this.#found
+      .objectsOf(service)
+      .map(({ status }) => (status ?? {}) as { readonly node?: string; readonly since?: string });
+    return statuses.sort((a, b) => compareText(b.since ?? "", a.since ?? ""))[0]?.node;
+  }
+
   /** Whether this node is the leader of the Service, even if its status isn't written yet. */
   leads(service: string): boolean {
     return this.#statuses.has(objectName("l2", this.#node, service));
