@@ -4,6 +4,11 @@
  * subnet. The remaining interfaces can still answer single clients: see `layer2/reverse-path.ts`.
  */
 import { familyOf, isIpv6, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import {
+  type InterfaceMatch,
+  type InterfaceNames,
+  matchInterfaces,
+} from "../../../lib/placement/interface-match.ts";
 import { hasLinkScope, ownAddressFor, subnetOf, subnetsOf } from "../../layer2/neighbor-frames.ts";
 import type { NetworkInterface, OwnAddress } from "../../layer2/network-interface.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
@@ -15,19 +20,6 @@ import {
   type PeerInterface,
 } from "../messages/message.ts";
 import type { Role } from "./preempt-delay.ts";
-
-/**
- * How well a node's interfaces reach the network of a VIP, from best to worst.
- *
- * - `inSubnet`: an interface is in the VIP's subnet, or the user names it.
- * - `routed`: a router must send the traffic to the node.
- * - `hostOnly`: the node has only bridges without an uplink.
- * - `none`: no interface can announce the VIP.
- */
-export type InterfaceMatch = "inSubnet" | "routed" | "hostOnly" | "none";
-
-/** The interfaces that a node's L2Advertisements name, or "all" if they name none. */
-export type InterfaceNames = readonly string[] | "all";
 
 /** An interface of this node, with the marks that `PeerInterface` describes. */
 export interface MarkedInterface extends NetworkInterface, Pick<PeerInterface, "isLost" | "isNew"> {
@@ -123,17 +115,9 @@ export function selectInterfaces(
   address: string,
   named: InterfaceNames,
 ): SelectedInterfaces {
-  const capable = isIpv6(address) ? all.filter(({ hasIpv6 }) => hasIpv6) : all;
-  if (named !== "all") {
-    const interfaces = capable.filter(({ name }) => named.includes(name));
-    return { interfaces, match: interfaces.length > 0 ? "inSubnet" : "none" };
-  }
-  const inSubnet = capable.filter((each) => isInSubnet(each, address));
-  if (inSubnet.length > 0) return { interfaces: preferredOf(inSubnet, address), match: "inSubnet" };
-  const primary = capable.filter(({ isSecondary }) => !isSecondary);
-  if (primary.length === 0) return { interfaces: [], match: "none" };
-  const hasUplink = primary.some(({ isHostOnly }) => isHostOnly !== true);
-  return { interfaces: primary, match: hasUplink ? "routed" : "hostOnly" };
+  const matched = matchInterfaces(all, address, named, isInSubnet);
+  if (named !== "all" || matched.match !== "inSubnet") return matched;
+  return { ...matched, interfaces: preferredOf(matched.interfaces, address) };
 }
 
 /**

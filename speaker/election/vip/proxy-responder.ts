@@ -5,9 +5,10 @@
  * The proxy responder is the first live speaker in the leader's network, in the order of the
  * leader's observers. If two speakers both think that they are first, they give the same answer.
  */
+import type { InterfaceNames } from "../../../lib/placement/interface-match.ts";
 import type { MacAddress } from "../../wire/mac-address.ts";
 import type { PeerInterface } from "../messages/message.ts";
-import { type InterfaceNames, interfaceInSameNetwork, selectInterfaces } from "./interfaces.ts";
+import { interfaceInSameNetwork, selectInterfaces } from "./interfaces.ts";
 import type { VipContext } from "./vip-context.ts";
 
 /** An ARP request or neighbor solicitation for a VIP that another node leads. */

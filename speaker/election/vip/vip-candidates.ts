@@ -17,6 +17,7 @@
  * are too recent to be trusted. Question 1 uses the present state.
  */
 
+import { INTERFACE_SCORES } from "../../../lib/placement/interface-match.ts";
 import {
   comparePriorities,
   compareSuitability,
@@ -29,14 +30,6 @@ import type { Role } from "./preempt-delay.ts";
 import { hasStaleRules } from "./readiness.ts";
 import type { VipContext } from "./vip-context.ts";
 import type { RankOrder, Vip } from "./vip-table.ts";
-
-/**
- * What one address adds to a node's interface score, by how the node's interfaces match it. `own`
- * means that the address is configured on the node. The scores of all addresses that move together
- * are added. Each level is 10,000 times the next, so one better match outweighs the worse matches
- * of any realistic group, and the sum stays an exact integer.
- */
-const INTERFACE_SCORES = { own: 1e12, inSubnet: 1e8, routed: 1e4, hostOnly: 1, none: 0 } as const;
 
 /** The nodes that could lead one VIP, as this node sees them at one moment. */
 export class VipCandidates {

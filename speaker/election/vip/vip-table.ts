@@ -5,8 +5,8 @@
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
+import type { InterfaceNames } from "../../../lib/placement/interface-match.ts";
 import { rank } from "../../../lib/placement/rank.ts";
-import type { InterfaceNames } from "./interfaces.ts";
 
 /** The nodes that may lead a VIP, with an index by name. Most VIPs share one such list. */
 interface CandidateList {
