@@ -44,6 +44,7 @@ const LAYERS: Record<string, string[][]> = {
   lib: [
     ["diagnosis/summary/"],
     ["diagnosis/checks/"],
+    ["diagnosis/switch/"],
     ["diagnosis/prediction/"],
     ["diagnosis/reports/"],
     ["diagnosis/planning/"],

@@ -6,7 +6,7 @@ import type { ClusterFlags } from "../input/cluster-flags.ts";
 import { toned } from "../output/blocks.ts";
 import { note, withProgress } from "../output/print.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
-import { readSnapshot } from "./read-snapshot.ts";
+import { readSnapshot, type SnapshotOptions } from "./read-snapshot.ts";
 
 /**
  * Time between two checks whether the watched objects have changed. A burst of changes within this
@@ -19,6 +19,7 @@ const POLL_MS = 500;
  */
 const REFRESH_MS = 10_000;
 
+const READING = "Reading the cluster";
 const DISCONNECTED = toned(
   "warning",
   "The API server doesn't answer, or a login is waiting for you, so this output can be stale.",
@@ -43,16 +44,28 @@ export interface Cluster extends Connection {
  */
 export async function openCluster(context: CliContext, flags: Cluster["flags"]): Promise<Cluster> {
   const connection = await context.connect(flags);
-  const snapshot = await withProgress(context, "Reading the cluster", () =>
-    readSnapshot({
-      client: connection.client,
-      clock: context.clock,
-      namespace: flags.heraldNamespace,
-      preferredNamespace: flags.namespace,
-    }),
-  );
+  const options = optionsOf(connection, context, flags);
+  const snapshot = await withProgress(context, READING, () => readSnapshot(options));
   const namespace = flags.namespace ?? connection.namespace;
   return { ...connection, context, flags, namespace, view: viewOf(snapshot) };
+}
+
+/** Connects to the cluster, and calls `read` while a spinner shows. */
+export async function readWith<T>(
+  context: CliContext,
+  flags: Cluster["flags"],
+  read: (options: SnapshotOptions) => Promise<T>,
+): Promise<T> {
+  const options = optionsOf(await context.connect(flags), context, flags);
+  return withProgress(context, READING, () => read(options));
+}
+
+function optionsOf(
+  { client }: Connection,
+  { clock }: CliContext,
+  flags: Cluster["flags"],
+): SnapshotOptions {
+  return { client, clock, namespace: flags.heraldNamespace, preferredNamespace: flags.namespace };
 }
 
 /**

@@ -36,26 +36,50 @@ export interface SnapshotOptions {
   readonly preferredNamespace?: string | undefined;
 }
 
+/** The cluster runs MetalLB, and not Herald. */
+export class OnlyMetalLb extends CliError {
+  readonly namespace: string;
+
+  constructor(namespace: string) {
+    super(
+      `This cluster runs MetalLB in the namespace ${namespace}, not Herald. ` +
+        "To see what a switch would do, run 'kubectl herald simulate switch', " +
+        `and read ${pageUrl("guides/migrate-from-metallb.md")}. ` +
+        "Don't uninstall MetalLB first, because that deletes your address pools.",
+    );
+    this.namespace = namespace;
+  }
+}
+
 /**
  * Lists all objects that a diagnosis needs, once.
  *
  * @throws CliError if Herald isn't found, with a message that says what to do
  */
 export async function readSnapshot(options: SnapshotOptions): Promise<Snapshot> {
-  const { client, clock, namespace } = options;
+  const { namespace } = options;
   const own = namespace ?? (await findNamespace(options));
-  const lists = await readLists(client, own);
-  const hasPods = heraldPodsOf(lists.pods).length > 0;
+  const snapshot = await readNamespace(options, own);
+  const hasPods = heraldPodsOf(snapshot.pods).length > 0;
   // The namespace can be MetalLB's, because recent versions of MetalLB write a ConfigurationState
   // too.
-  if (lists.pods.some(isMetalLb) && !hasPods) throw new CliError(runsMetalLb(own));
+  if (snapshot.pods.some(isMetalLb) && !hasPods) throw new OnlyMetalLb(own);
   if (namespace !== undefined && !hasPods) {
     throw new CliError(
       `Herald has no pods in the namespace ${namespace}. ` +
         "Check the name, or leave out --herald-namespace.",
     );
   }
-  return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
+  return snapshot;
+}
+
+/** Lists the objects of a snapshot for this namespace, whether or not Herald runs there. */
+export async function readNamespace(
+  { client, clock }: SnapshotOptions,
+  namespace: string,
+): Promise<Snapshot> {
+  const lists = await readLists(client, namespace);
+  return { ...lists, namespace, at: rfc3339Seconds(clock.wallMs()) };
 }
 
 async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {
@@ -79,7 +103,12 @@ function noneIfUnknown(error: unknown): [] {
   throw error;
 }
 
-async function findNamespace(options: SnapshotOptions): Promise<string> {
+/**
+ * Finds Herald's namespace.
+ *
+ * @throws CliError if there is none, or there are several
+ */
+export async function findNamespace(options: SnapshotOptions): Promise<string> {
   try {
     return await searchCluster(options);
   } catch (error) {
@@ -129,26 +158,17 @@ async function searchCluster({ client, preferredNamespace }: SnapshotOptions): P
       `Herald runs in several namespaces: ${found.join(", ")}. Choose one with --herald-namespace.`,
     );
   }
-  if (found[0] === undefined) throw new CliError(await explainAbsence(client));
+  if (found[0] === undefined) throw await explainAbsence(client);
   return found[0];
 }
 
-async function explainAbsence(client: KubeClient): Promise<string> {
+async function explainAbsence(client: KubeClient): Promise<CliError> {
   // Ignore errors, because the user may not be allowed to list pods.
   const metalLb = await findMetalLb(client, undefined).catch(() => undefined);
-  if (metalLb !== undefined) return runsMetalLb(namespacedNameOf(metalLb.metadata).namespace);
-  return (
+  if (metalLb !== undefined) return new OnlyMetalLb(namespacedNameOf(metalLb.metadata).namespace);
+  return new CliError(
     "Herald isn't installed in this cluster. " +
-    "Install Herald, or name its namespace with --herald-namespace."
-  );
-}
-
-function runsMetalLb(namespace: string): string {
-  return (
-    `This cluster runs MetalLB in the namespace ${namespace}, not Herald. ` +
-    "Herald can take over its resources, and your Services keep their IPs. " +
-    `To switch, follow ${pageUrl("guides/migrate-from-metallb.md")}. ` +
-    "Don't uninstall MetalLB first, because that deletes your address pools."
+      "Install Herald, or name its namespace with --herald-namespace.",
   );
 }
 

@@ -11,8 +11,9 @@ import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type EnvironmentRead, environmentReader } from "../cluster/read-environment.ts";
+import { OnlyMetalLb } from "../cluster/read-snapshot.ts";
 import { selectedReport, show } from "../cluster/show.ts";
-import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
+import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import {
@@ -21,16 +22,29 @@ import {
   describeScope,
   describeUntested,
 } from "../output/describe.ts";
-import type { Result } from "../output/print.ts";
+import { note, print, type Result } from "../output/print.ts";
 import {
   describeSingleNodeControllers,
   describeSingleNodeServices,
 } from "../output/single-node-advice.ts";
+import { predictSwitch } from "./simulate-switch.ts";
 
 /** The command `doctor`, which runs all checks, and prints each finding with its fix. */
 export const doctorCommand = buildCommand<OverviewFlags, [], CliContext>({
   async func(flags) {
-    const cluster = await openCluster(this, flags);
+    const cluster = await openCluster(this, flags).catch((error: unknown) => {
+      if (error instanceof OnlyMetalLb) return error;
+      throw error;
+    });
+    if (cluster instanceof OnlyMetalLb) {
+      note(
+        this,
+        "Herald isn't installed, so this is the result of 'kubectl herald simulate switch'.",
+      );
+      const result = await predictSwitch(this, { ...flags, heraldNamespace: cluster.namespace });
+      print(this, flags, { ...result, exitCode: COULD_NOT_FIND_OUT });
+      return;
+    }
     const readEnvironment = environmentReader(cluster.client, this.clock);
     await show(cluster, flags, async (view) => {
       const read = await readEnvironment(view.snapshot);
@@ -50,8 +64,9 @@ export const doctorCommand = buildCommand<OverviewFlags, [], CliContext>({
     fullDescription:
       "Finds known problems, and says how to fix each. Changes nothing.\n" +
       "It names the checks that it skips because you lack an RBAC permission.\n" +
+      "On a cluster that has only MetalLB, it runs 'simulate switch'.\n" +
       "Exit codes: 0 if there are no errors, 1 if there are, " +
-      "2 if the cluster can't be read.",
+      "2 if the cluster can't be read, or has no Herald.",
   },
 });
 

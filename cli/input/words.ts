@@ -7,6 +7,7 @@
 const WITH_VALUE = new Set([
   ..."-n -o -l -f --namespace --output --selector --filename --kubeconfig --context".split(" "),
   ..."--herald-namespace --node --pool --drain --pause --port".split(" "),
+  ..."--metallb-version --metallb-mode".split(" "),
 ]);
 const SERVICE_TYPES = new Set(["svc", "service", "services"]);
 const TAKES_SERVICE = new Set(["explain", "describe", "test", "move"]);

@@ -1,0 +1,73 @@
+/** The nodes that Herald uses, and that MetalLB excludes for any value of the exclusion label. */
+import { type Node, splitKey } from "../../kube/objects.ts";
+import { EXCLUDE_LABEL, isExcluded, isLastResort } from "../../placement/exclusion-label.ts";
+import { shell } from "../../shell-command.ts";
+import { lossOf, Outcomes } from "../planning/outcomes.ts";
+import type { Effect } from "../prediction/effect.ts";
+import { viewOf } from "../view/cluster-view.ts";
+import { listOf } from "../wording.ts";
+import { isBefore, type MetalLbRelease, SINCE } from "./metallb-release.ts";
+import { installationSubject } from "./procedure.ts";
+
+/**
+ * An error for each Service that only such nodes serve, and one effect with the command that
+ * removes their label. It assumes that MetalLB gets Herald's `speaker.ignoreExcludeLB`.
+ */
+export function exclusionEffects(herald: Outcomes, release: MetalLbRelease): Effect[] {
+  const { snapshot, cluster } = herald.view;
+  const { speakers } = cluster.parts;
+  const { settings } = speakers;
+  const labeled = cluster.parts.nodes
+    .filter(({ name, labels }) => speakers.all.has(name) && labels[EXCLUDE_LABEL] !== undefined)
+    .filter(({ labels }) => !isExcluded(labels, settings) || isLastResort(labels, settings));
+  if (labeled.length === 0 || isBefore(release, SINCE.exclusionLabel)) return [];
+  const subject = installationSubject(snapshot);
+  if (settings.ignoreExcludeLb && !isBefore(release, SINCE.ignoreExcludeLbFlag)) {
+    const names = listOf(labeled.map(({ name }) => name));
+    const message = `Herald uses ${names} despite the label ${EXCLUDE_LABEL}.`;
+    const nextStep = "Check that MetalLB's values have speaker.ignoreExcludeLB: true too.";
+    return [{ severity: "warning", subject, reason: "NeedsHelmValue", message, nextStep }];
+  }
+
+  const metalLb = new Outcomes(
+    viewOf(
+      { ...snapshot, nodes: snapshot.nodes.map(asMetalLbSeesIt) },
+      { ...speakers, settings: { ...settings, ignoreExcludeLb: false } },
+    ),
+  );
+  const lost = [...herald.view.services.keys()].filter((key) => lossOf(key, herald, metalLb));
+  const needed = new Set(
+    lost.flatMap((key) => herald.view.table.firstRowOf(key)?.candidates ?? []).map((c) => c.node),
+  );
+  // A last resort that no Service needs gets no traffic today either.
+  const names = labeled
+    .filter(({ name, labels }) => needed.has(name) || !isLastResort(labels, settings))
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [
+    {
+      severity: lost.length > 0 ? "error" : "warning",
+      subject,
+      reason: "ExcludedNodes",
+      message: `MetalLB wouldn't use ${listOf(names)}, because of the label ${EXCLUDE_LABEL}.`,
+      nextStep: "Remove the label. On Talos, remove it from the machine configuration.",
+      command: shell`kubectl label nodes ${names} ${`${EXCLUDE_LABEL}-`}`,
+    },
+    ...lost.map((key): Effect => ({
+      severity: "error",
+      subject: { kind: "Service", ...splitKey(key) },
+      reason: "NoLongerAnnounced",
+      message: "Would no longer be announced, because MetalLB excludes each node that can do that.",
+      nextStep: "",
+    })),
+  ];
+}
+
+function asMetalLbSeesIt(node: Node): Node {
+  const { labels } = node.metadata;
+  if (labels?.[EXCLUDE_LABEL] === undefined) return node;
+  return {
+    ...node,
+    metadata: { ...node.metadata, labels: { ...labels, [EXCLUDE_LABEL]: "true" } },
+  };
+}

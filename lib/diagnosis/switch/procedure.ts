@@ -1,0 +1,110 @@
+/** Chooses the guide that fits a cluster, and names the steps that its installation adds. */
+import { pageUrl } from "../../documentation.ts";
+import { isMetalLbSpeaker } from "../../kube/metallb-pods.ts";
+import type { KubeObject } from "../../kube/objects.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Effect } from "../prediction/effect.ts";
+import type { Installation } from "./installation.ts";
+import type { Surroundings } from "./surroundings.ts";
+
+const RELEASE_ANNOTATION = "meta.helm.sh/release-name";
+const STEP_BY_STEP = "guides/migrate-step-by-step.md";
+const IN_GIT = "guides/migrate-with-gitops.md";
+const WITH_HELM = "guides/migrate-from-metallb.md";
+
+/** How to switch this cluster. */
+export interface Procedure {
+  readonly name: "Helm" | "Flux" | "k3s" | "ArgoCD" | "StepByStep";
+  /** Why it's this one, as a sentence without its period. */
+  readonly because: string;
+  readonly url: string;
+}
+
+/** The cluster before a switch. */
+export interface SwitchInput {
+  readonly snapshot: Snapshot;
+  readonly metalLb: Installation;
+  readonly surroundings: Surroundings;
+}
+
+/** The procedure of the guides for this cluster. */
+export function procedureFor(input: SwitchInput): Procedure {
+  const { snapshot, metalLb, surroundings } = input;
+  if (snapshot.bgpPeers.length > 0) return procedure("StepByStep", "You use BGP", STEP_BY_STEP);
+  if (metalLb.release === undefined) {
+    return procedure("StepByStep", "MetalLB comes from plain manifests", STEP_BY_STEP);
+  }
+  const speakers = speakersOf(input)?.metadata;
+  if (speakers?.labels?.["helm.toolkit.fluxcd.io/name"] !== undefined) {
+    return procedure("Flux", "Flux installs MetalLB", `${IN_GIT}#switch-with-flux-or-k3s`);
+  }
+  if (surroundings.helmCharts.some(({ metadata }) => metadata.name === metalLb.release)) {
+    return procedure("k3s", "k3s installs MetalLB", `${IN_GIT}#switch-with-flux-or-k3s`);
+  }
+  if (speakers !== undefined && speakers.annotations?.[RELEASE_ANNOTATION] === undefined) {
+    const because = "A tool such as Argo CD applies MetalLB's chart";
+    return procedure("ArgoCD", because, `${IN_GIT}#switch-with-argo-cd`);
+  }
+  return procedure("Helm", `MetalLB is the Helm release "${metalLb.release}"`, WITH_HELM);
+}
+
+/** The DaemonSet of MetalLB's speakers. Undefined if it wasn't read. */
+export function speakersOf({ snapshot, surroundings }: SwitchInput): KubeObject | undefined {
+  const owners = snapshot.pods
+    .filter(isMetalLbSpeaker)
+    .flatMap(({ metadata }) => metadata.ownerReferences ?? []);
+  return surroundings.daemonSets.find(
+    ({ metadata }) =>
+      owners.some(({ name }) => name === metadata.name) || isMetalLbSpeaker({ metadata }),
+  );
+}
+
+/** The warnings about what the procedure needs in addition for this installation. */
+export function procedureSteps(input: SwitchInput, { name }: Procedure): Effect[] {
+  if (name === "StepByStep") return valuesOfFlags(input);
+  const [definition] = input.surroundings.definitions;
+  // Argo CD doesn't mark the CRDs that it applies.
+  if (definition === undefined || name === "ArgoCD") return [];
+  if (definition.metadata.annotations?.[RELEASE_ANNOTATION] === input.metalLb.release) return [];
+  return [
+    {
+      severity: "warning",
+      subject: { kind: "CustomResourceDefinition", name: definition.metadata.name },
+      reason: "CRDsNotInRelease",
+      message:
+        "MetalLB's release doesn't contain its CRDs, as with crds.enabled: false. " +
+        "They would stay, and lack kinds and fields that Herald needs.",
+      nextStep:
+        "Just before you change the chart, replace them: " +
+        pageUrl(`${WITH_HELM}#replace-the-crds-yourself`),
+    },
+  ];
+}
+
+/** The subject of an effect that concerns MetalLB as a whole. */
+export function installationSubject({ namespace }: Snapshot): Effect["subject"] {
+  return { kind: "Namespace", name: namespace };
+}
+
+/** Manifests have no values that Herald's release could take over. */
+function valuesOfFlags({ snapshot, metalLb: { release, settings } }: SwitchInput): Effect[] {
+  if (release !== undefined) return [];
+  const { loadBalancerClass, ignoreExcludeLb } = settings;
+  const step = (flag: string, value: string): Effect => ({
+    severity: "warning",
+    subject: installationSubject(snapshot),
+    reason: "NeedsHelmValue",
+    message: `MetalLB runs with ${flag}, and this result assumes that Herald does too.`,
+    nextStep: `Write '${value}' into metallb-values.yaml before step 3.`,
+  });
+  return [
+    loadBalancerClass === undefined
+      ? []
+      : step("--lb-class", `loadBalancerClass: ${loadBalancerClass}`),
+    ignoreExcludeLb ? step("--ignore-exclude-lb", "speaker: {ignoreExcludeLB: true}") : [],
+  ].flat();
+}
+
+function procedure(name: Procedure["name"], because: string, page: string): Procedure {
+  return { name, because, url: pageUrl(page) };
+}
