@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { CHECKOUT, helm4Path, oldestMetalLbManifests, programPath } from "../../lab/programs.ts";
+import { helm4Path, oldestMetalLbManifests, programPath } from "../../lab/programs.ts";
 import { foreignWebhooks } from "../../lib/diagnosis/checks/webhook-problems.ts";
 import type { Problem } from "../../lib/diagnosis/problem.ts";
-import type { ValidatingWebhookConfiguration } from "../../lib/kube/objects.ts";
-import { EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
+import type { Pod, ValidatingWebhookConfiguration } from "../../lib/kube/objects.ts";
+import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 import { CHART } from "../../scripts/chart-render.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { PageCommands } from "../lab/page-commands.ts";
@@ -49,6 +49,12 @@ const PEER = JSON.stringify({
   kind: "BGPPeer",
   metadata: { name: "router", namespace: NAMESPACE },
   spec: { myASN: 64512, peerASN: 64513, peerAddress: "192.0.2.1" },
+});
+
+const CONTROL_PLANE_NODE = JSON.stringify({
+  apiVersion: "v1",
+  kind: "Node",
+  metadata: { name: "control", labels: { [CONTROL_PLANE_LABEL]: "", [EXCLUDE_LABEL]: "" } },
 });
 
 const STEP_BY_STEP = { ...WITHOUT_PODS, " --wait": "", "oci://REGISTRY/herald": "charts/herald" };
@@ -158,10 +164,14 @@ describe.each([
       shell.run(`kubectl patch bgppeers.metallb.io router ${HERE} --type=merge \
         --patch '{"spec": {"dualStackAddressFamily": true}}'`);
 
-    // The page's value for control plane nodes is set once, and must survive a repeated step 3.
-    const page = readFileSync(join(CHECKOUT, "docs/guides/migrate-step-by-step.md"), "utf8");
-    const [, value, file] = /write `(.*?)` into `(.*?)`/.exec(page) ?? expect.fail("no value");
-    await guide.run("If your MetalLB is older than 0.15", () => `echo '${value}' >${file}`);
+    // The check's value for control plane nodes is set once, and must survive a repeated step 3.
+    await shell.run("kubectl apply --filename -", CONTROL_PLANE_NODE);
+    await startPodOf("daemonset/speaker");
+    const advice = await guide.run("Before you begin");
+    expect(advice).toMatch(/MetalLB 0\.13\.9 in native mode.*migrate-step-by-step/s);
+    const [, value, file] = /write '(.*?)' into (\S*)/.exec(advice) ?? expect.fail(advice);
+    await guide.run("Before you begin", () => `echo '${value}' >${file}`);
+    await shell.run(`kubectl delete pods,nodes --all ${HERE}`);
 
     // Steps 1 and 3, at first without the patch that removes MetalLB's webhooks.
     await guide.run("Switch step by step", (step) =>
@@ -256,7 +266,7 @@ describe.each([
     await shell.run("kubectl get clusterrole frr-k8s-daemon-role");
   });
 
-  test("lists what a Service requests before a switch, and its state afterward", async () => {
+  test("lists the state of a Service after a switch", async () => {
     const ingress = [{ ip: "192.0.2.1" }, { ip: "2001:db8::1" }];
     const conditions = [
       { type: "metallb.io/AddressAssigned", status: "True", reason: "Assigned" },
@@ -265,17 +275,9 @@ describe.each([
     const status = JSON.stringify({ status: { loadBalancer: { ingress }, conditions } });
     await shell.run(`
       kubectl create service loadbalancer web --tcp=80 ${HERE}
-      kubectl annotate service web ${HERE} \
-        metallb.io/loadBalancerIPs=192.0.2.9 metallb.io/address-pool=new \
-        metallb.io/allow-shared-ip=web metallb.universe.tf/allow-shared-ip=home \
-        metallb.universe.tf/ip-allocated-from-pool=old
       kubectl patch service web ${HERE} --subresource=status --patch '${status}'`);
 
     const guide = open("migrate-step-by-step", {});
-    expect(await guide.run("If your MetalLB is older than 0.15")).toBe(
-      `${NAMESPACE}/web has 192.0.2.1 2001:db8::1 from old with key "home", ` +
-        'requests 192.0.2.9 new with key "web"\n',
-    );
     expect(
       await guide.run("Switch step by step", (step) => (step.includes("get pods") ? step : "")),
     ).toBe(`${NAMESPACE}/web 192.0.2.1 2001:db8::1 False NoPods\n`);
@@ -289,7 +291,12 @@ describe.each([
         JSON.stringify({ apiVersion: "v1", kind: "Node", metadata }),
       );
     }
-    await open("migrate-from-metallb", {}).run("Before you go back", twice);
+    // The check finds Herald by its Deployment, although no pod has ever run.
+    await shell.run(`helm install herald charts/herald ${HERE}`);
+    const guide = open("migrate-from-metallb", {});
+    const advice = await guide.run("Before you go back");
+    await shell.run(/kubectl label .*/.exec(advice)?.[0] ?? expect.fail(advice));
+    expect(await guide.run("Before you go back")).toMatch(/^No errors\./);
     expect(await read(`nodes --selector '!${EXCLUDE_LABEL}'`, "..metadata.name")).toBe(
       "node-false",
     );
@@ -308,6 +315,13 @@ describe.each([
       "example.org/other",
     );
   });
+
+  /** Creates a pod from a workload's template, as the controller manager would. It never runs. */
+  async function startPodOf(workload: string): Promise<void> {
+    const { metadata, spec } = JSON.parse(await read(workload, ".spec.template")) as Pod;
+    const pod = { apiVersion: "v1", kind: "Pod", metadata: { ...metadata, name: "first" }, spec };
+    await shell.run(`kubectl create ${HERE} --filename -`, JSON.stringify(pod));
+  }
 
   async function installMetalLbChart(): Promise<void> {
     const values = join(dirname(server.kubeconfig), "values.json");

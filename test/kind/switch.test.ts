@@ -23,6 +23,33 @@ import {
 const LATE_CONNECTIONS = 0.05;
 const METALLB_PODS = "app.kubernetes.io/name=metallb";
 
+const PEER = {
+  myASN: 64512,
+  peerASN: 64513,
+  peerAddress: "172.20.0.100",
+  // No speaker connects to this peer.
+  nodeSelectors: [{ matchLabels: { router: "none" } }],
+};
+/** Resources that Herald accepts, and that MetalLB in native mode refuses with this message. */
+const NEED_FRR = [
+  {
+    kind: "Community",
+    version: "v1beta1",
+    spec: { communities: [{ name: "large", value: "large:1:2:3" }] },
+    refusal: /only supports legacy communities/,
+  },
+  {
+    kind: "BGPPeer",
+    version: "v1beta2",
+    spec: { ...PEER, keepaliveTime: "10s" },
+    refusal: /keepalive-time set on native bgp mode/,
+  },
+].map(({ kind, version, spec, refusal }) => {
+  const metadata = { name: "needs-frr", namespace: HERALD_NAMESPACE };
+  const input = JSON.stringify({ apiVersion: `metallb.io/${version}`, kind, metadata, spec });
+  return { kind, input, refusal };
+});
+
 describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }, (lab) => {
   /**
    * The VIPs, if the previous test ended with MetalLB serving them. The next test then needn't
@@ -41,6 +68,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     onTestFinished(() => [guide, failing].forEach((each) => each.close()));
     const addresses = await servedByMetalLb();
     const expectSameAddresses = await watchAddresses(lab);
+    expectSafeSwitch(await guide.run("Before you begin"));
 
     const canceled = await observe("a canceled switch", addresses, async () => {
       await failing.run("1. Keep MetalLB's speakers");
@@ -53,12 +81,14 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     const reason = "--field-selector=reason=MetalLBSpeakersRun";
     assert.match(await lab.kubectl(["get", "events", "-A", reason]), /metallb-speaker/);
     await expectConversion(lab);
+    await expectRefusalsPredicted(lab, guide);
 
     const undone = await observe("the way back", addresses, () =>
       goBack(guide, "After a complete switch"),
     );
     expectServed(undone);
     await expectSameAddresses();
+    await expectRefusals(lab);
     left = addresses;
   });
 
@@ -69,6 +99,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     onTestFinished(() => guide.close());
     const addresses = await servedByMetalLb();
     const expectSameAddresses = await watchAddresses(lab);
+    expectSafeSwitch(await guide.run("Before you begin"));
     const impact = await observe("the switch step by step", addresses, async () => {
       await guide.run("Switch step by step");
       // MetalLB's speakers announce each other's VIPs until the last one has stopped.
@@ -105,6 +136,35 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     return impact;
   }
 });
+
+/** Asserts that `simulate switch` has recognized MetalLB, and has nothing to report. */
+function expectSafeSwitch(output: string): void {
+  assert.match(output, /MetalLB 0\.15\.2 in native mode/);
+  assert.match(output, new RegExp(`^No errors\\. ${VIP_COUNT} of ${VIP_COUNT} Services`, "m"));
+  assert.match(output, /Helm release "metallb", so follow \S*migrate-from-metallb/);
+}
+
+/** Asserts that the guide's check names each resource that needs FRR, and passes without them. */
+async function expectRefusalsPredicted(lab: KindLab, guide: PageCommands): Promise<void> {
+  for (const { input } of NEED_FRR) await lab.kubectl(["create", "--filename=-"], { input });
+  const output = await guide.run("Before you go back").then(assert.fail, String);
+  for (const { kind, input } of NEED_FRR) {
+    assert.match(output, new RegExp(`^ERROR +${kind} \\S*needs-frr: Unsupported`, "m"));
+    await lab.kubectl(["delete", "--filename=-"], { input });
+  }
+  assert.match(await guide.run("Before you go back"), /^No errors.* Checked for MetalLB/m);
+}
+
+/** Asserts that MetalLB does refuse those resources. Its webhook has the rules of its speakers. */
+async function expectRefusals(lab: KindLab): Promise<void> {
+  const create = ["create", "--dry-run=server", "--filename=-"];
+  for (const { kind, input, refusal } of NEED_FRR) {
+    await eventually(() => assert.rejects(lab.kubectl(create, { input }), refusal), {
+      ...BUDGET,
+      what: `MetalLB to refuse the ${kind}`,
+    });
+  }
+}
 
 /**
  * Follows a guide's way back to MetalLB. Its last command stops and prints 0 if MetalLB's speakers

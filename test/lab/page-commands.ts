@@ -10,7 +10,7 @@
  * In the page, a fenced block marked `sh` is run, and a block with `title="pool.yaml"` is saved as
  * that file. Other blocks are only read. The third argument lists the words that differ in the lab,
  * such as addresses; each has to occur in what is run. Commands run on the lab's client, in a
- * directory with the files of the checkout. `ssh NODE` and `sudo` work there.
+ * directory with the files of the checkout. `ssh NODE`, `sudo`, and `kubectl herald` work there.
  */
 import {
   mkdirSync,
@@ -135,6 +135,8 @@ export class PageCommands {
     for (const entry of readdirSync(CHECKOUT)) {
       symlinkSync(join(CHECKOUT, entry), join(this.#folder, entry));
     }
+    const plugin = `#!/bin/sh\nexec '${process.execPath}' '${CHECKOUT}/cli/main.ts' "$@"\n`;
+    writeFileSync(join(this.#folder, "kubectl-herald"), plugin, { mode: 0o755 });
   }
 
   /**
@@ -188,7 +190,7 @@ export class PageCommands {
     const path = `${dirname(helmPath)}:${dirname(programPath("kubectl"))}`;
     return `set -e -o pipefail
 cd ${this.#folder}
-export KUBECONFIG=${this.#lab.kubeconfig} PATH=${path}:$PATH
+export KUBECONFIG=${this.#lab.kubeconfig} PATH=${path}:${this.#folder}:$PATH
 sudo() { "$@"; }
 ssh() {
   local node=$1; shift
