@@ -30,6 +30,8 @@ export interface AssignerOptions {
   readonly services: { get(key: string): Service | undefined; list(): readonly Service[] };
   /** Whether this version of the Service is older than the last write of its status. */
   readonly isOutdated: (service: Service) => boolean;
+  /** A cache of the Services' requests. Its owner clears it when anything but a status changes. */
+  readonly requests?: Map<string, ServiceRequest>;
 }
 
 /** The circumstances of one decision. */
@@ -53,10 +55,10 @@ export class Assigner {
   /**
    * Allocates the addresses in its status to each Service that has no allocation. If two Services
    * have the same address and can't share it, the one that Herald gave it to wins, or else the
-   * older one. Call it before any address is assigned. Returns all Services.
+   * older one. Call it before any address is assigned. Returns the Services in that order.
    */
-  adoptAll(): Service[] {
-    const byOrigin = Map.groupBy(this.#options.services.list().toSorted(compareByAge), originOf);
+  adoptAll(services = this.#options.services.list()): Service[] {
+    const byOrigin = Map.groupBy(services.toSorted(compareByAge), originOf);
     const ordered = ORIGINS.flatMap((origin) => byOrigin.get(origin) ?? []);
     for (const service of ordered) {
       this.#adopt(service);
@@ -110,6 +112,14 @@ export class Assigner {
   }
 
   #read(service: Service): ServiceRequest {
+    const { requests } = this.#options;
+    const key = keyOf(service);
+    const parsed = requests?.get(key) ?? this.#parse(service);
+    requests?.set(key, parsed);
+    return parsed;
+  }
+
+  #parse(service: Service): ServiceRequest {
     const { lbClass, namespaceLabels, poolsWithoutNamespace } = this.#options;
     const pools = poolsWithoutNamespace();
     const labels = namespaceLabels(namespacedNameOf(service.metadata).namespace);
@@ -179,13 +189,14 @@ export class Assigner {
   #adopt(service: Service): void {
     const { allocator } = this.#options;
     const key = keyOf(service);
+    if (allocator.allocations.has(key)) return;
     const parsed = this.#read(service);
     // If the cache lacks our last write, the status may have an address that another Service has
     // now.
     const pool = this.#options.isOutdated(service)
       ? undefined
       : allocatedFromPoolOf(service.metadata);
-    if ("request" in parsed && !allocator.allocations.has(key)) {
+    if ("request" in parsed) {
       const mayConflict = pool !== undefined && this.#mayHaveShared(service);
       const { sharing } = parsed.request;
       allocator.adopt(key, statusAddresses(service), { sharing, pool, mayConflict });

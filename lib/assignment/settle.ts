@@ -3,6 +3,7 @@
  * the controller's decisions in rounds, without an API server and without waiting. Pure.
  */
 
+import { isSameUse } from "../allocator/allocation.ts";
 import { Allocator } from "../allocator/allocator.ts";
 import type { Pool } from "../config/config.ts";
 import {
@@ -12,11 +13,12 @@ import {
   type Node,
   type Service,
 } from "../kube/objects.ts";
-import { formatIpAddress, includesAddress } from "../net/ip-address.ts";
+import { formatIpAddress, includesAddress, sameAddresses } from "../net/ip-address.ts";
 import { Assigner } from "./assigner.ts";
 import { addressesOfNode, avoidConflicts } from "./other-hosts.ts";
 import { poolsWithoutNamespace } from "./pool-access.ts";
 import { planService, type ServiceDecision } from "./service-plan.ts";
+import type { ServiceRequest } from "./service-request.ts";
 import { statusAddresses, withStatusPatch } from "./service-status.ts";
 
 /**
@@ -80,10 +82,13 @@ class ControllerRun {
   #services = new Map<string, Service>();
   #namespaces = new Map<string, Namespace>();
   #poolsWithoutNamespace = new Set<string>();
+  readonly #requests = new Map<string, ServiceRequest>();
   readonly #decisions = new Map<string, ServiceDecision>();
   readonly #whyLost = new Map<string, Map<string, string>>();
   /** The Services whose decision isn't in their status yet. */
   readonly #unwritten = new Set<string>();
+  /** The Services whose addresses have changed in this round, in the allocator or in the status. */
+  readonly #moved = new Set<string>();
 
   constructor(stored: AssignmentInput, { lbClass, at }: SettleOptions) {
     this.#at = at;
@@ -95,6 +100,7 @@ class ControllerRun {
       poolsWithoutNamespace: () => this.#poolsWithoutNamespace,
       isChecked: () => true,
       isOutdated: () => false,
+      requests: this.#requests,
     });
     for (const report of stored.speakerStatuses) avoidConflicts(this.#allocator, report);
     this.#load(stored);
@@ -103,24 +109,27 @@ class ControllerRun {
   }
 
   change(changed: AssignmentInput): void {
-    const former = [...this.#services.keys()];
+    const former = this.#services;
     this.#load(changed);
-    for (const key of former) {
+    for (const key of former.keys()) {
       if (!this.#services.has(key)) this.#allocator.release(key);
     }
-    this.#assigner.adoptAll();
+    const isKnown = (service: Service): boolean =>
+      service === former.get(keyOf(service)) && this.#allocator.allocations.has(keyOf(service));
+    this.#assigner.adoptAll(changed.services.filter((service) => !isKnown(service)));
   }
 
   finish(): Settlement {
     let keys = [...this.#services.keys()];
     for (const isInGracePeriod of [true, false]) {
       for (let round = 0; round < BASE_ROUNDS + this.#services.size; round++) {
+        this.#moved.clear();
         this.#decide(keys, isInGracePeriod);
-        const written = this.#write();
+        this.#write();
         keys = [...this.#decisions.values()]
-          .filter((each) => each.isWaiting || each.grace || written.has(each.service))
+          .filter((each) => each.isWaiting || each.grace || this.#moved.has(each.service))
           .map(({ service }) => service);
-        if (written.size === 0) break;
+        if (this.#moved.size === 0) break;
       }
     }
     const services = new Map<string, SettledService>();
@@ -133,6 +142,7 @@ class ControllerRun {
   }
 
   #load({ pools, services, namespaces, nodes, speakerStatuses }: AssignmentInput): void {
+    this.#requests.clear();
     this.#services = new Map(services.map((each) => [keyOf(each), each]));
     this.#namespaces = new Map(namespaces.map((each) => [each.metadata.name, each]));
     this.#poolsWithoutNamespace = poolsWithoutNamespace(pools.values(), namespaces);
@@ -155,15 +165,17 @@ class ControllerRun {
       const service = this.#services.get(key);
       if (service === undefined) continue;
       this.#commit(this.#assigner.decide(service, turn));
-      this.#assigner.observe(service);
+      if (this.#moved.has(key)) this.#assigner.observe(service);
     }
   }
 
   #commit(decision: ServiceDecision): void {
     const { service: key, parsed, allocation } = decision;
+    if (!isSameUse(allocation, this.#allocator.allocations.get(key))) this.#moved.add(key);
     this.#allocator.commit(decision);
     this.#decisions.set(key, decision);
-    this.#unwritten.add(key);
+    // In its grace period, a Service mostly gets only a message, which a later round replaces.
+    if (decision.grace === undefined || this.#moved.has(key)) this.#unwritten.add(key);
     const service = this.#services.get(key);
     if (service === undefined || !("request" in parsed)) return;
     for (const address of statusAddresses(service)) {
@@ -174,9 +186,8 @@ class ControllerRun {
     }
   }
 
-  /** Writes the statuses, and frees what has left them. Returns the Services that have changed. */
-  #write(): Set<string> {
-    const written = new Set<string>();
+  /** Writes the statuses, and frees what has left them. */
+  #write(): void {
     for (const key of this.#unwritten) {
       const service = this.#services.get(key);
       const decision = this.#decisions.get(key);
@@ -187,10 +198,12 @@ class ControllerRun {
       });
       const updated = patch === undefined ? service : withStatusPatch(service, patch);
       this.#services.set(key, updated);
-      const freed = this.#allocator.free(key, statusAddresses(updated));
-      if (patch !== undefined || freed.length > 0) written.add(key);
+      const inStatus = statusAddresses(updated);
+      const isFreed = this.#allocator.free(key, inStatus).length > 0;
+      // After a swap, or a removal, the status gets the new addresses only in a later round.
+      const isComplete = sameAddresses(inStatus, decision.allocation?.addresses ?? []);
+      if (isFreed || !isComplete || decision.gained !== undefined) this.#moved.add(key);
     }
     this.#unwritten.clear();
-    return written;
   }
 }

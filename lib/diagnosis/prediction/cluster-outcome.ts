@@ -67,7 +67,10 @@ export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutco
     services.set(keyOf(service), assignedService(service, each));
   }
   const objects = [...settled.values()].map(({ object }) => object);
-  const view = viewOf({ ...snapshot, services: objects }, speakers, changed && stored);
+  const isAsStored = !changed && objects.every((each, at) => each === snapshot.services[at]);
+  const view = isAsStored
+    ? stored
+    : viewOf({ ...snapshot, services: objects }, speakers, changed && stored);
   return { services, serving: new Outcomes(view), allocator };
 }
 

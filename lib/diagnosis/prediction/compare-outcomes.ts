@@ -82,7 +82,7 @@ function trafficEffect(
       nextStep,
     };
   }
-  const had = before.serving.of(key).addresses.map(familyOf);
+  const had = (before.services.get(key)?.addresses ?? []).map(familyOf);
   const gained = after.serving.of(key).unserved.find((each) => !had.includes(familyOf(each)));
   const failure = gained === undefined ? undefined : after.serving.failureOf(key, gained);
   if (failure === undefined) return undefined;
@@ -100,12 +100,12 @@ function modeEffect(
   { before, after }: Comparison,
   hasUnknownName: boolean,
 ): ServiceEffect | undefined {
-  const [former, next] = [before.serving.of(key), after.serving.of(key)];
-  const served = [...next.layer2, ...next.bgp].map(familyOf);
+  const next = after.serving.of(key);
+  const served = [...next.layer2, ...next.bgp];
   const lost = (["layer2", "bgp"] as const).find((mode) =>
-    former[mode]
-      .map(familyOf)
-      .some((family) => served.includes(family) && !next[mode].map(familyOf).includes(family)),
+    served
+      .filter((address) => !next[mode].includes(address))
+      .some((address) => before.serving.of(key)[mode].map(familyOf).includes(familyOf(address))),
   );
   if (lost === undefined) return undefined;
   const other = lost === "bgp" ? MODES.layer2 : MODES.bgp;
