@@ -1,7 +1,8 @@
 import { dump } from "js-yaml";
 import { describe, expect, test } from "vitest";
 import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
-import { endpoints, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
+import { endpoints, NOW, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import { KubeError } from "../../lib/kube/client.ts";
@@ -200,6 +201,23 @@ describe("simulate apply", () => {
       0,
       "note db GetsAddress",
     ]);
+  });
+
+  test("the return to an IP that a mistake has taken is no harm", async () => {
+    const db = stored("db", "10.0.0.2");
+    const message =
+      '10.0.0.2 from pool "pool". The Service had 10.0.0.200 from pool "pool", ' +
+      "and gets that back if a pool allows it.";
+    const condition = {
+      type: ADDRESS_ASSIGNED,
+      reason: "Assigned",
+      message,
+      lastTransitionTime: NOW,
+    };
+    db.status = { ...db.status, conditions: [{ ...condition, status: "True" }] };
+    const cluster = { services: [db], pools: [resource("pool", { addresses: ["10.0.0.0/25"] })] };
+    const repair = [pool("pool", "10.0.0.0/24")];
+    expect(await judge("apply -f file", repair, cluster)).toEqual([0, "note db GetsAddressBack"]);
   });
 
   test("a Service that requests its pool as before doesn't ask to move", async () => {
