@@ -52,7 +52,7 @@ const NOT_CHECKED = [
   "whether the API server accepts the change",
   "which pods a new or changed selector matches",
   "the interfaces that advertisements name",
-  "the order in which Services take free IPs",
+  "what depends on the order in which the objects arrive",
   "BGP passwords",
   "your routers and firewall",
   "a controller or speaker of another version than this plugin",

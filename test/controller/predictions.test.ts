@@ -123,7 +123,15 @@ function serviceIn(fact: string): string {
 
 /** Expects that the effects state all facts and no others, and that their promises are kept. */
 function expectSame(trial: Trial): void {
-  const { effects, before, after } = trial;
+  const { change, effects, before, after } = trial;
+  const isRace = ({ reason, subject }: Effect): boolean =>
+    reason === "Conflict" &&
+    change.manifests.filter(({ kind }) => kind === subject.kind).length > 1;
+  if (effects.some(isRace)) {
+    // Of two changed resources, the one that arrives first wins their conflict.
+    expect(after.invalid.size).toBeGreaterThan(0);
+    return;
+  }
   const uncertain = decidedByOrder(trial);
   const isCertain = (fact: string): boolean =>
     / loses [\df]/.test(fact) || !uncertain.has(serviceIn(fact));

@@ -29,7 +29,7 @@ export function appliedObject(stored: Stored, { list, object }: Manifest): Store
   const hasSpec = list !== "nodes" && list !== "namespaces";
   const wanted = editablePart(object, hasSpec);
   const current = editablePart(stored, hasSpec);
-  const former = formerPaths(stored, wanted) ?? (hasSpec ? pathsOf(current) : []);
+  const former = formerPaths(stored, wanted, list) ?? (hasSpec ? pathsOf(current) : []);
   const gone = new Set(former);
   // The controller writes this annotation, and would at once do so again.
   gone.delete(JSON.stringify(["metadata", "annotations", IP_ALLOCATED_FROM_POOL]));
@@ -53,7 +53,11 @@ function editablePart({ metadata, spec }: Partial<Stored>, hasSpec: boolean): Js
 }
 
 /** The fields that the manifest set before. Undefined if the object has no record of any writer. */
-function formerPaths({ metadata }: Stored, wanted: Json): Path[] | undefined {
+function formerPaths(
+  { metadata }: Stored,
+  wanted: Json,
+  list: Manifest["list"],
+): Path[] | undefined {
   const lastApplied = lastAppliedPaths(metadata);
   const writers = writersOf(metadata);
   if (writers.length === 0) return lastApplied;
@@ -65,6 +69,8 @@ function formerPaths({ metadata }: Stored, wanted: Json): Path[] | undefined {
     // manifest if it has set the same fields. Without server-side apply, only the spec shows that,
     // because kubelets and controllers also write labels that way.
     if (String(manager).startsWith("kubectl-")) return [];
+    // A Namespace's manifest can have dropped all labels that it had set.
+    if (operation === "Apply" && list === "namespaces") return paths;
     const shared = paths.filter((path) => wantedPaths.has(path));
     const isApplier = shared.some((path) => operation === "Apply" || path.startsWith('["spec"'));
     return isApplier ? paths : [];
