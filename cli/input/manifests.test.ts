@@ -80,3 +80,12 @@ test("reads a file, the manifests of a directory, and standard input", async () 
   expect(await read("-")).toEqual(["piped"]);
   await expect(read(join(folder, "none"))).rejects.toThrow(/Can't read .*none/);
 });
+
+test.each([
+  ["UTF-8", Buffer.from(`\uFEFF${POOL}`)],
+  ["UTF-16LE", Buffer.from(`\uFEFF${POOL}`, "utf16le")],
+  ["UTF-16BE", Buffer.from(`\uFEFF${POOL}`, "utf16le").swap16()],
+])("reads %s with a byte order mark, as kubectl does", async (_, bytes) => {
+  const stdin = (): Readable => Readable.from([bytes]);
+  expect(await readManifestFiles("-", { recursive: false, stdin })).toMatchObject([{ text: POOL }]);
+});
