@@ -93,6 +93,11 @@ describe("simulate apply", () => {
     ],
     ["a new Service", [manifest("new")], [0, "note new GetsAddress"]],
     [
+      "a mistyped annotation",
+      [manifest("new", { "MetalLB.io/loadBalancerIPs": "10.0.0.9" })],
+      [0, "warning new UnknownAnnotation", "note new GetsAddress"],
+    ],
+    [
       "a new Service that requests a used IP",
       [manifest("new", { [IPS]: "10.0.0.1" })],
       [1, "error new StaysPending"],

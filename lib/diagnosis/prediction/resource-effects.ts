@@ -1,7 +1,8 @@
 /** Compares Herald's resources in two states of a cluster. */
 
+import { unknownAnnotationWarning } from "../../config/annotations.ts";
 import { hostBitsWarnings } from "../../config/ip-address-pool.ts";
-import type { CustomResource } from "../../kube/objects.ts";
+import { type CustomResource, namespacedNameOf, type Service } from "../../kube/objects.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
 import { quoteMistyped } from "../../typing-mistakes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -64,7 +65,15 @@ function likelyMistakes({ snapshot }: ClusterView): Effect[] {
       ...warning,
     })),
   );
-  return [...unknownNames, ...hostBits];
+  return [...unknownNames, ...hostBits, ...snapshot.services.flatMap(unknownAnnotation)];
+}
+
+function unknownAnnotation({ metadata }: Service): Effect[] {
+  const message = unknownAnnotationWarning(metadata);
+  if (message === undefined) return [];
+  const subject = { kind: "Service", ...namespacedNameOf(metadata) };
+  const nextStep = "Correct the annotation, and check the change again.";
+  return [{ severity: "warning", subject, reason: "UnknownAnnotation", message, nextStep }];
 }
 
 function namesMissingIn(objects: readonly CustomResource[], names: unknown): string[] {
