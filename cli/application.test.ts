@@ -224,6 +224,19 @@ describe("kubectl herald doctor", () => {
     );
   });
 
+  test("doesn't count a pod without the port of a Local Service as a second one", async () => {
+    const ports = [{ name: "http", port: 80, targetPort: "http" }];
+    const worker = endpoints("web", "node2");
+    const { out } = await herald("doctor", {
+      services: [service("web", "10.0.0.1", { externalTrafficPolicy: "Local", ports })],
+      endpointSlices: [
+        { ...endpoints("web", "node1"), ports },
+        { ...worker, metadata: { ...worker.metadata, name: "worker" }, ports: [] },
+      ],
+    });
+    expect(out).toMatch(/has pods on only one node\s+node1: default\/web\n/);
+  });
+
   test("advises to move a controller if all are on one node, and another one is free", async () => {
     const speakers = ["node1", "node2", "node3"].map((name) => pod("speaker", name));
     const second = pod("controller", "node2");

@@ -34,9 +34,12 @@ export function singleNodeServicesOf({ snapshot, services }: ClusterView): Singl
   if (snapshot.nodes.length < 2) return [];
   return [...Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice)]
     .flatMap(([service, slices]) => {
-      const [node, ...others] = servingEndpointsOf(slices.flatMap(endpointInfo)).nodes.keys();
-      if (service === undefined || node === undefined || others.length > 0) return [];
-      return { service, node, hasVip: services.has(service) };
+      if (service === undefined) return [];
+      const entry = services.get(service);
+      const { nodes } = entry?.serving ?? servingEndpointsOf(slices.flatMap(endpointInfo));
+      const [node, ...others] = nodes.keys();
+      if (node === undefined || others.length > 0) return [];
+      return { service, node, hasVip: entry !== undefined };
     })
     .toSorted((a, b) => Number(b.hasVip) - Number(a.hasVip) || compareText(a.service, b.service));
 }
