@@ -126,6 +126,13 @@ test.each<[string, string, Partial<Snapshot>, number, RegExp]>([
   ["failed moves", "node1 -y", {}, 1, /node1 still announces default\/a, .*default\/d, because/],
   ["no other node", "node1", { pods: [pod("speaker", "node1")] }, 1, /No other eligible node/],
   [
+    "no pod on another node",
+    "node1",
+    { services: [service("a", "10.0.0.1", { externalTrafficPolicy: "Local" })] },
+    1,
+    /No other node can announce it: node2 has no ready pod of the Service/,
+  ],
+  [
     "a preferred node",
     "node1",
     {

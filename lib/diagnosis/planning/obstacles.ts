@@ -46,7 +46,7 @@ export function describeObstacle(
   const cannotTake = `${node} can't take over ${addresses}: the node is`;
   switch (obstacle.kind) {
     case "ineligible":
-      return cannot(whyIneligible(node, group, view));
+      return cannot(whyIneligible([node], group, view));
     case "down":
       return `${cannotTake} down. Choose another node, or check its power and its network.`;
     case "notReady":
@@ -68,7 +68,7 @@ export function describeObstacle(
       return `${yields} ${node} isn't in the VIP's subnet.`;
     case "servingPenalty":
       return cannot(
-        whyIneligible(node, group, view) ||
+        whyIneligible([node], group, view) ||
           `the pods on ${node} lack a port or an IP family that those on another node have`,
       );
     case "terminating":
@@ -94,26 +94,32 @@ export function describeObstacle(
   }
 }
 
-/** Says why the node can't announce some of the Services that move together. Empty if it can. */
-function whyIneligible(
-  name: string,
+/** Says why the nodes can't announce some of the Services that move together. Empty if they can. */
+export function whyIneligible(
+  names: readonly string[],
   group: AddressGroup,
   { services, cluster }: ClusterView,
 ): string {
   const { config, nodes } = cluster.parts;
-  const node = nodes.filter((each) => each.name === name);
-  const texts = group.services.flatMap((key) => {
+  const named = nodes.filter(({ name }) => names.includes(name));
+  const causes = group.services.flatMap((key) => {
     const entry = services.get(key);
     const pool = entry === undefined ? undefined : poolOfService(entry.info, cluster);
     if (entry === undefined || pool === undefined) return [];
     const layer2 = advertisementsFor(entry.info, pool, config.l2Advertisements);
-    const text = describeIneligibility(node, {
+    const text = describeIneligibility(named, {
       service: entry.info,
       serving: entry.serving,
       advertisements: { layer2, bgp: [] },
       settings: cluster.coverage.options,
     });
-    return text === "" ? [] : text;
+    return text === "" ? [] : { key, text };
   });
-  return [...new Set(texts)].join("; ");
+  return [...Map.groupBy(causes, ({ text }) => text)]
+    .map(([text, some]) =>
+      some.length === group.services.length
+        ? text
+        : `for ${listOf(some.map(({ key }) => key))} on that IP, ${text}`,
+    )
+    .join("; ");
 }

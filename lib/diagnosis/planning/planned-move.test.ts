@@ -128,7 +128,7 @@ describe("a planned move", () => {
         services: [service("web", "10.0.0.1"), service("mail", "10.0.0.1", local)],
         endpointSlices: [endpoints("web", "node1"), endpoints("mail", "node1")],
       },
-      /^node2 can't announce 10.0.0.1: node2 has no ready pod/,
+      /^node2 can't announce 10.0.0.1: for default\/mail on that IP, node2 has no ready pod/,
     ],
     [
       "the Service is pinned",

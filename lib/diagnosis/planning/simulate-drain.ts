@@ -129,8 +129,12 @@ function partialLossBy({ node, now, stopped }: Drain, { info }: ServiceEntry): L
       "Only clients behind a BGP router still reach it.";
     return { failure: "NoLeader", message };
   }
-  if (servedPortsOf(key, stopped.outcomes) >= servedPortsOf(key, now)) return undefined;
-  const message = `Without the pods on ${node}, no pod gets the traffic of some of its ports.`;
+  const left = servedPortsOf(key, stopped.outcomes);
+  if (left >= servedPortsOf(key, now)) return undefined;
+  const message =
+    left === 0
+      ? `The Service is unreachable without the pods on ${node}: no other pod has its targetPort.`
+      : `Without the pods on ${node}, no pod gets the traffic of some of its ports.`;
   return { failure: "NoTargetPort", message };
 }
 
