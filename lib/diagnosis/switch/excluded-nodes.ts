@@ -29,13 +29,7 @@ export function exclusionEffects(herald: Outcomes, release: MetalLbRelease): Eff
     return [{ severity: "warning", subject, reason: "NeedsHelmValue", message, nextStep }];
   }
 
-  const metalLb = new Outcomes(
-    viewOf(
-      { ...snapshot, nodes: snapshot.nodes.map(asMetalLbSeesIt) },
-      { ...speakers, settings: { ...settings, ignoreExcludeLb: false } },
-    ),
-  );
-  const lost = [...herald.view.services.keys()].filter((key) => lossOf(key, herald, metalLb));
+  const lost = lostWithout(new Set(labeled.map(({ name }) => name)), herald);
   const needed = new Set(
     lost.flatMap((key) => herald.view.table.firstRowOf(key)?.candidates ?? []).map((c) => c.node),
   );
@@ -61,6 +55,26 @@ export function exclusionEffects(herald: Outcomes, release: MetalLbRelease): Eff
       nextStep: "",
     })),
   ];
+}
+
+/** The Services that are no longer served once MetalLB excludes these nodes. */
+function lostWithout(labeled: ReadonlySet<string>, herald: Outcomes): string[] {
+  const { snapshot, cluster, services, table } = herald.view;
+  const { speakers } = cluster.parts;
+  // Most Services have another candidate, and placing all of them again would take long.
+  const atRisk = [...services.values()].filter(({ info }) => {
+    const candidates = table.firstRowOf(info.key)?.candidates ?? [];
+    const hasOther = candidates.some(({ node }) => !labeled.has(node) && speakers.all.has(node));
+    return info.sharesAddress || !hasOther;
+  });
+  const nodes = snapshot.nodes.map(asMetalLbSeesIt);
+  const metalLb = new Outcomes(
+    viewOf(
+      { ...snapshot, nodes, services: atRisk.map(({ object }) => object) },
+      { ...speakers, settings: { ...speakers.settings, ignoreExcludeLb: false } },
+    ),
+  );
+  return atRisk.map(({ info }) => info.key).filter((key) => lossOf(key, herald, metalLb));
 }
 
 function asMetalLbSeesIt(node: Node): Node {

@@ -8,9 +8,10 @@ import type { CustomResource } from "../../kube/objects.ts";
 import { EXCLUDE_LABEL, isExcluded, isLastResort } from "../../placement/exclusion-label.ts";
 import { shell } from "../../shell-command.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import { lossOf, Outcomes } from "../planning/outcomes.ts";
 import type { Effect } from "../prediction/effect.ts";
-import { type ClusterView, viewOf, viewWithSpeakers } from "../view/cluster-view.ts";
+import { type AssumedSpeakers, type ClusterView, viewOf } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
 import { isBefore, SINCE } from "./metallb-release.ts";
 import { installationSubject, type SwitchInput } from "./procedure.ts";
@@ -24,7 +25,10 @@ interface Step extends Effect {
 }
 
 /** The cluster with Herald's speakers in place of MetalLB's, and with all of those steps taken. */
-export function viewAfterSteps(input: SwitchInput): ClusterView {
+export function stateAfterSteps(input: SwitchInput): {
+  readonly snapshot: Snapshot;
+  readonly speakers: AssumedSpeakers;
+} {
   const { snapshot, metalLb } = input;
   const both = new Set(peersWithBothFamilies(input));
   const bgpPeers = snapshot.bgpPeers.map((peer) =>
@@ -34,16 +38,16 @@ export function viewAfterSteps(input: SwitchInput): ClusterView {
   );
   const ignoreExcludeLb =
     metalLb.settings.ignoreExcludeLb || isBefore(metalLb, SINCE.exclusionLabel);
-  return viewWithSpeakers(
-    { ...snapshot, bgpPeers },
-    { nodes: metalLb.nodes, settings: { ...metalLb.settings, ignoreExcludeLb } },
-  );
+  return {
+    snapshot: { ...snapshot, bgpPeers },
+    speakers: { nodes: metalLb.nodes, settings: { ...metalLb.settings, ignoreExcludeLb } },
+  };
 }
 
 /**
  * A warning for each difference that concerns this cluster.
  *
- * @param after the outcome of `viewAfterSteps`
+ * @param after the outcome of `stateAfterSteps`
  */
 export function routingDifferences(input: SwitchInput, after: Outcomes): Effect[] {
   return [

@@ -12,23 +12,23 @@ import { fieldsOf, textOf } from "../../status/parse-statuses.ts";
 import { speakerStatusOf } from "../../status/speaker-status.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ServiceEffect } from "../prediction/address-effects.ts";
-import { type AssignedService, outcomeOf } from "../prediction/cluster-outcome.ts";
+import type { AssignedService } from "../prediction/cluster-outcome.ts";
 import { bySeverity, type Effect } from "../prediction/effect.ts";
-import { type AssumedSpeakers, viewWithSpeakers } from "../view/cluster-view.ts";
+import type { AssumedSpeakers } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
 import { exclusionEffects } from "./excluded-nodes.ts";
 import { nodesWith, settingsOf } from "./installation.ts";
 import { ignoredRequests, type MetalLbRelease } from "./metallb-release.ts";
 import { invalidResources, unsupportedResources } from "./refused-resources.ts";
-import { aboutService, addressLossOf, holdersOf, lostBy } from "./stored-addresses.ts";
+import { aboutService, addressLossOf, holdersOf, lostBy, outcomeWith } from "./stored-addresses.ts";
 
 const REFUSES_ALL = "MetalLB would refuse the whole configuration, and announce nothing.";
 
 /** Predicts the way back. The snapshot needs all Namespaces if a pool selects some by label. */
 export function simulateSwitchBack(snapshot: Snapshot, release: MetalLbRelease): Effect[] {
   const asRead = snapshot.services.map((service) => withoutIgnoredRequests(service, release));
-  const view = viewWithSpeakers({ ...snapshot, services: asRead }, speakersOf(snapshot));
-  const outcome = outcomeOf(view);
+  const outcome = outcomeWith({ ...snapshot, services: asRead }, speakersOf(snapshot));
+  const { view } = outcome.serving;
   const holders = holdersOf([...outcome.services.values()]);
   const ofServices = snapshot.services
     .toSorted((a, b) => compareText(keyOf(a), keyOf(b)))

@@ -10,16 +10,17 @@ import { leaderStatus, routeStatus } from "../../status/parse-statuses.ts";
 import type { Explanation } from "../explanation.ts";
 import { lossOf, Outcomes } from "../planning/outcomes.ts";
 import { describeAddresses, type ServiceEffect } from "../prediction/address-effects.ts";
-import { type AssignedService, outcomeOf } from "../prediction/cluster-outcome.ts";
+import type { AssignedService } from "../prediction/cluster-outcome.ts";
 import { withoutGuesses } from "../prediction/compare-outcomes.ts";
 import { bySeverity, type Effect } from "../prediction/effect.ts";
+import { viewWithSpeakers } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
 import { ignoredRequests, isBefore, type MetalLbRelease, SINCE } from "./metallb-release.ts";
 import { missingPrerequisites } from "./prerequisites.ts";
 import { type Procedure, procedureFor, procedureSteps, type SwitchInput } from "./procedure.ts";
 import { invalidResources, unsupportedResources } from "./refused-resources.ts";
-import { routingDifferences, viewAfterSteps } from "./routing-differences.ts";
-import { aboutService, addressLossOf, holdersOf, lostBy } from "./stored-addresses.ts";
+import { routingDifferences, stateAfterSteps } from "./routing-differences.ts";
+import { aboutService, addressLossOf, holdersOf, lostBy, outcomeWith } from "./stored-addresses.ts";
 
 /** What a switch would do. */
 export interface SwitchPrediction {
@@ -33,7 +34,7 @@ export interface SwitchPrediction {
 interface Context {
   readonly metalLb: MetalLbRelease;
   /** Herald's rules with today's IPs. That's what MetalLB serves if it uses these resources. */
-  readonly before: Outcomes;
+  readonly before: () => Outcomes;
   readonly after: Outcomes;
   readonly holders: ReadonlyMap<string, readonly AssignedService[]>;
   /** Whether MetalLB can be announcing the Service, although the resources don't say so. */
@@ -43,8 +44,9 @@ interface Context {
 /** Predicts the switch. The snapshot needs all Namespaces if a pool selects some by label. */
 export function simulateSwitch(input: SwitchInput): SwitchPrediction {
   const { snapshot, metalLb } = input;
-  const view = viewAfterSteps(input);
-  const outcome = outcomeOf(view);
+  const state = stateAfterSteps(input);
+  const outcome = outcomeWith(state.snapshot, state.speakers);
+  const { view } = outcome.serving;
   const services = [...outcome.services]
     .sort(([a], [b]) => compareText(a, b))
     .map(([, service]) => service);
@@ -53,9 +55,10 @@ export function simulateSwitch(input: SwitchInput): SwitchPrediction {
   const invalid = invalidResources(view, "Herald wouldn't use this as it is.");
   // MetalLB keeps its last configuration while it refuses any resource.
   const isStale = invalid.length > 0 || unsupportedResources(view, metalLb).length > 0;
+  let before: Outcomes | undefined;
   const context: Context = {
     metalLb,
-    before: new Outcomes(view),
+    before: () => (before ??= new Outcomes(viewWithSpeakers(state.snapshot, state.speakers))),
     after: outcome.serving,
     holders: holdersOf(services),
     mayBeAnnounced: (key) => isStale || announced.has(key),
@@ -136,21 +139,22 @@ function annotationAdvice(
   };
 }
 
-function poolAdvice(service: AssignedService, { metalLb, before }: Context): Advice {
+function poolAdvice(service: AssignedService, { metalLb, after }: Context): Advice {
   const message = isBefore(metalLb, SINCE.appliesEveryPoolEdit)
     ? `MetalLB ${metalLb.version} ignores an edit of the pools that would cost a Service its IP.`
     : "";
   return {
     message,
     nextStep: `Let the pools and the Service's request allow ${listOf(lostBy(service))} again.`,
-    command: shell`kubectl get ipaddresspools --namespace ${before.view.snapshot.namespace}`,
+    command: shell`kubectl get ipaddresspools --namespace ${after.view.snapshot.namespace}`,
   };
 }
 
 function trafficEffect(service: AssignedService, context: Context): ServiceEffect | undefined {
   const { before, after, mayBeAnnounced } = context;
   const key = keyOf(service.object);
-  const loss = lossOf(key, before, after);
+  if (after.of(key).unserved.length === 0) return undefined;
+  const loss = lossOf(key, before(), after);
   const kept = after.of(key).unserved.find((address) => service.stored.includes(address));
   const failure = loss ?? (kept === undefined ? undefined : after.failureOf(key, kept));
   if (failure === undefined || ["NoPods", "NoReadyEndpoint"].includes(failure.reason)) {

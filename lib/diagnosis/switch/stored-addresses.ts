@@ -1,10 +1,23 @@
 /** Compares the IPs in the statuses with those that the other load balancer would leave there. */
 import { namespacedNameOf } from "../../kube/objects.ts";
 import { familyOf } from "../../net/ip-address.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeAddresses, type ServiceEffect } from "../prediction/address-effects.ts";
-import type { AssignedService } from "../prediction/cluster-outcome.ts";
+import {
+  type AssignedService,
+  type ClusterOutcome,
+  outcomeOf,
+} from "../prediction/cluster-outcome.ts";
 import type { Effect } from "../prediction/effect.ts";
+import { type AssumedSpeakers, viewWithSpeakers } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
+
+/** The outcome of the stored objects, once a controller and these speakers have started. */
+export function outcomeWith(snapshot: Snapshot, speakers: AssumedSpeakers): ClusterOutcome {
+  // Placing the Services at today's IPs takes a fifth of the time, and nothing would read it.
+  const view = viewWithSpeakers({ ...snapshot, services: [] }, speakers);
+  return outcomeOf({ ...view, snapshot: { ...view.snapshot, services: snapshot.services } });
+}
 
 /** The IPs that the Service has today, and wouldn't keep. */
 export function lostBy({ stored, addresses }: AssignedService): string[] {
