@@ -58,6 +58,7 @@ test.each([
   [POOL.replace("name: lan", "nme: lan"), /metadata.name is missing/],
   [`${SERVICE}  labels: { public: yes }\nspec: {}`, /metadata.labels.public must be a string/],
   [`${SERVICE}spec: { type: Loadbalancer }`, /spec.type must be one of .*LoadBalancer/],
+  [`${SERVICE}spec: { externalTrafficPolicy: local }`, /one of Cluster, Local\. Correct/],
   [`${SERVICE}spec: { ports: 80 }`, /spec.ports must be a list/],
 ])("names the file and the line of a mistake: %#", (text, message) => {
   expect(() => parse(text)).toThrow(message);

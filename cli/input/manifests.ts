@@ -43,7 +43,7 @@ const text = v.string("must be a string. Put it in quotes");
 const texts = v.nullish(v.array(text, "must be a list"));
 const textMap = v.nullish(v.record(v.string(), v.nullable(text), "must be a map"));
 const oneOf = (...values: string[]): v.GenericSchema =>
-  v.picklist(values, `must be one of ${values.join(", ")}`);
+  v.picklist(values, `must be one of ${values.filter(Boolean).join(", ")}`);
 const map = <T extends v.ObjectEntries>(
   entries: T,
 ): v.LooseObjectSchema<T, v.ErrorMessage<v.LooseObjectIssue>> =>
