@@ -64,6 +64,15 @@ test.each([
   expect(() => parse(text)).toThrow(message);
 });
 
+test.each(["*s3cret", "!s3cret", "!!s3cret", "!s3!cret", "!s3^cret"])(
+  "doesn't repeat the password %s, which lacks its quotes",
+  (password) => {
+    const read = (): Manifests => parse(`spec:\n  password: ${password}\n`);
+    expect(read).toThrow(/line 2: .* in quotes/);
+    expect(read).not.toThrow(/s3/);
+  },
+);
+
 test("reads a file, the manifests of a directory, and standard input", async () => {
   const folder = mkdtempSync(join(tmpdir(), "herald-manifests-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -136,7 +136,7 @@ function parseFile({ name, text: source }: TextFile, namespace: string): (Manife
     documents = loadAll(source, { schema: SCHEMA });
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
-    throw failure((error.mark?.line ?? 0) + 1, error.reason, error);
+    throw failure((error.mark?.line ?? 0) + 1, reasonOf(error), error);
   }
   return documents.flatMap((document, index) => {
     try {
@@ -147,6 +147,13 @@ function parseFile({ name, text: source }: TextFile, namespace: string): (Manife
       throw failure(firstLineOf(source, index), why, error);
     }
   });
+}
+
+/** The parser's reason, unless it repeats an alias or a tag, which can be an unquoted password. */
+function reasonOf({ reason }: YAMLException): string {
+  return /\b(alias|tag)\b/.test(reason)
+    ? "an alias or a tag can't be resolved. If a value starts with * or !, put it in quotes"
+    : reason;
 }
 
 /** The manifests in an object or a List, and the kinds of the objects that are skipped. */
