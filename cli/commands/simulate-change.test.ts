@@ -163,6 +163,14 @@ describe("simulate apply", () => {
     expect(out).toContain("No router gets a route to 10.0.0.1.");
   });
 
+  test("the reason why a Service stays pending doesn't name the new IP of another", async () => {
+    const sharing = { "metallb.io/allow-shared-ip": "key", [POOL]: "one" };
+    const objects = [pool("one", "10.1.0.7/32"), manifest("a", sharing), manifest("b", sharing)];
+    const { out } = await run("apply -f file", objects);
+    expect(out).toContain("Port TCP/80 of an automatically chosen IP is used by default/a.");
+    expect(out).not.toContain("10.1.0.7");
+  });
+
   test("a misspelled peer is an error, also while layer 2 mode still serves", async () => {
     const misspelled = [own("BGPAdvertisement", "bgp", { peers: ["ruter"] })];
     for (const [l2Advertisements, reason] of [

@@ -66,12 +66,42 @@ export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutco
     if (each === undefined || ["none", "foreign"].includes(each.decision.parsed.kind)) continue;
     services.set(keyOf(service), assignedService(service, each));
   }
+  hideChosenAddresses(services);
   const objects = [...settled.values()].map(({ object }) => object);
   const isAsStored = !changed && objects.every((each, at) => each === snapshot.services[at]);
   const view = isAsStored
     ? stored
     : viewOf({ ...snapshot, services: objects }, speakers, changed && stored);
   return { services, serving: new Outcomes(view), allocator };
+}
+
+/** The text with `substitute` in the place of each IP that `isHidden` selects. */
+export function withoutAddresses(
+  text: string,
+  isHidden: (address: string) => boolean,
+  substitute: string,
+): string {
+  return text.replaceAll(/[\da-f]*[.:][\da-f.:]*[\da-f](?:::)?/g, (word) =>
+    isHidden(word) ? substitute : word,
+  );
+}
+
+/** A refusal can name an IP that Herald has chosen for another Service. */
+function hideChosenAddresses(services: Map<string, AssignedService>): void {
+  const all = [...services.values()];
+  const known = new Set(all.flatMap(({ stored, parsed }) => [...stored, ...requestedBy(parsed)]));
+  const hidden = new Set(all.flatMap(({ chosen }) => chosen)).difference(known);
+  const isHidden = (address: string): boolean => hidden.has(address);
+  for (const [key, service] of services) {
+    const { unmet } = service;
+    if (unmet === undefined) continue;
+    const message = withoutAddresses(unmet.message, isHidden, "an automatically chosen IP");
+    services.set(key, { ...service, unmet: { ...unmet, message } });
+  }
+}
+
+function requestedBy(parsed: ServiceRequest): string[] {
+  return parsed.kind === "wanted" ? parsed.request.addresses.map(formatIpAddress) : [];
 }
 
 function inputOf(snapshot: Snapshot, { pools }: Config): AssignmentInput {
@@ -85,9 +115,8 @@ function assignedService(
   const { parsed, allocation } = decision;
   const had = statusAddresses(stored).map(formatIpAddress);
   const former = (recordedFormerOf(stored)?.addresses ?? []).map(formatIpAddress);
-  const requested = parsed.kind === "wanted" ? parsed.request.addresses.map(formatIpAddress) : [];
   const addresses = (allocation?.addresses ?? []).map(formatIpAddress);
-  const known = [...had, ...former, ...requested];
+  const known = [...had, ...former, ...requestedBy(parsed)];
   return {
     object,
     parsed,

@@ -10,7 +10,7 @@ import type { Explanation } from "../explanation.ts";
 import { lossOf } from "../planning/outcomes.ts";
 import { listOf } from "../wording.ts";
 import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
-import type { AssignedService, ClusterOutcome } from "./cluster-outcome.ts";
+import { type AssignedService, type ClusterOutcome, withoutAddresses } from "./cluster-outcome.ts";
 import { bySeverity, type Effect } from "./effect.ts";
 import { resourceEffects, UNKNOWN_NAME } from "./resource-effects.ts";
 
@@ -121,9 +121,7 @@ function modeEffect(
 export function withoutGuesses(failure: Explanation, { chosen }: AssignedService): Explanation {
   const { reason } = failure;
   const mask = (text: string): string =>
-    text.replaceAll(/[\da-f]*[.:][\da-f.:]*[\da-f](?:::)?/g, (word) =>
-      chosen.includes(word) ? "its new IP" : word,
-    );
+    withoutAddresses(text, (address) => chosen.includes(address), "its new IP");
   const message =
     reason === "NoPodOnLeader"
       ? "Its externalTrafficPolicy is Local, but its traffic goes to a node without a ready pod."
