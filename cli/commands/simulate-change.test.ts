@@ -2,7 +2,13 @@ import { dump } from "js-yaml";
 import { describe, expect, test } from "vitest";
 import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
 import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
-import { endpoints, NOW, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import {
+  endpoints,
+  l2Status,
+  NOW,
+  resource,
+  service,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import { KubeError } from "../../lib/kube/client.ts";
@@ -206,6 +212,21 @@ describe("simulate apply", () => {
     expect((await run("apply -f file", [FOR_ALL_POOLS], cluster)).out).toContain(
       "the last valid version of IPAddressPool broken",
     );
+  });
+
+  test("the end of an advertisement's last valid version can be harm", async () => {
+    const invalid = { nodeSelectors: [{ matchExpressions: [{ key: "a", operator: "Is" }] }] };
+    const cluster = {
+      l2Advertisements: [resource("layer2", invalid)],
+      l2Statuses: [l2Status("web", "node1")],
+    };
+    const harm = [1, "error web NoLongerAnnounced"];
+    const forNoNode = { nodeSelectors: [{ matchLabels: { a: "b" } }] };
+    const apply = (object: object): Promise<unknown[]> => judge("apply -f file", [object], cluster);
+    expect(await judge("delete l2advertisement/layer2", [], cluster)).toEqual(harm);
+    expect(await apply(own("L2Advertisement", "layer2", forNoNode))).toEqual(harm);
+    expect(await apply(FOR_ALL_POOLS)).toEqual([0]);
+    expect(await apply(pool("new", "10.1.0.0/28"))).toEqual([0, "warning layer2 Invalid"]);
   });
 
   test("the repair of a pool during a grace period is no harm", async () => {

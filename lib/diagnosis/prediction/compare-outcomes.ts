@@ -7,7 +7,7 @@ import { compareText } from "../../compare-text.ts";
 import { keyOf, splitKey } from "../../kube/objects.ts";
 import { familyOf } from "../../net/ip-address.ts";
 import type { Explanation } from "../explanation.ts";
-import { lossOf } from "../planning/outcomes.ts";
+import { lossOf, type Outcomes } from "../planning/outcomes.ts";
 import { listOf } from "../wording.ts";
 import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
 import { type AssignedService, type ClusterOutcome, withoutAddresses } from "./cluster-outcome.ts";
@@ -71,7 +71,9 @@ function trafficEffect(
   { before, after }: Comparison,
 ): ServiceEffect | undefined {
   const key = keyOf(service.object);
-  const loss = lossOf(key, before.serving, after.serving);
+  const loss =
+    lossOf(key, before.serving, after.serving) ??
+    lossOfLastValidVersion(key, before.serving, after.serving);
   if (loss !== undefined) {
     const { message, nextStep } = withoutGuesses(loss, service);
     const what = "Would no longer be announced.";
@@ -89,6 +91,23 @@ function trafficEffect(
   const { message, nextStep } = withoutGuesses(failure, service);
   const what = "Wouldn't be announced at its new IP.";
   return { severity: "warning", reason: "NotAnnounced", message: `${what} ${message}`, nextStep };
+}
+
+/**
+ * The loss of a Service that only its statuses show as announced. Speakers keep using the last
+ * valid version of a resource until a change repairs or deletes that resource.
+ */
+function lossOfLastValidVersion(
+  key: string,
+  before: Outcomes,
+  after: Outcomes,
+): Explanation | undefined {
+  if (before.view.errors.length === 0 || after.view.errors.length > 0) return undefined;
+  const entry = before.view.services.get(key);
+  if (entry?.serving.any !== true) return undefined;
+  const isAnnounced = entry.leader !== undefined || entry.sent.length > 0;
+  const { layer2, bgp } = after.of(key);
+  return isAnnounced && layer2.length + bgp.length === 0 ? after.failureOf(key) : undefined;
 }
 
 /**
