@@ -5,11 +5,15 @@
 import { KubeConfig } from "@kubernetes/client-node";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
 import { environmentReader } from "../../cli/cluster/read-environment.ts";
+import { readForWayBack, readMetalLbCluster } from "../../cli/cluster/read-for-switch.ts";
 import { readSnapshot } from "../../cli/cluster/read-snapshot.ts";
 import { programPath } from "../../lab/programs.ts";
 import { pinsOf, unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { singleNodeControllersOf } from "../../lib/diagnosis/reports/single-node-controllers.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
+import { installationOf } from "../../lib/diagnosis/switch/installation.ts";
+import { simulateSwitchBack } from "../../lib/diagnosis/switch/simulate-switch-back.ts";
+import { simulateSwitch } from "../../lib/diagnosis/switch/simulate-switch.ts";
 import { viewOf } from "../../lib/diagnosis/view/cluster-view.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { createKubeClient } from "../../lib/kube/transport/http-client.ts";
@@ -19,7 +23,12 @@ import { commandTemplates, patternOf } from "../command-templates.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
-import { CHANGING_COMMANDS, CLUSTER, NAMESPACE } from "./changing-commands.ts";
+import {
+  type ChangingCommand,
+  CHANGING_COMMANDS,
+  CLUSTER,
+  NAMESPACE,
+} from "./changing-commands.ts";
 
 const CALICOS_CRD = {
   apiVersion: "apiextensions.k8s.io/v1",
@@ -64,13 +73,18 @@ afterEach(() =>
   shell.run(`kubectl delete --all-namespaces --wait=false \
     --field-selector metadata.name!=kubernetes,metadata.name!=herald-controller-a \
     services,endpointslices,pods,daemonsets,deployments,validatingwebhookconfigurations,\
-ipaddresspools.metallb.io,l2advertisements.metallb.io,bgppeers.metallb.io`),
+ipaddresspools.metallb.io,l2advertisements.metallb.io,\
+bgpadvertisements.metallb.io,bgppeers.metallb.io`),
 );
 
 test.each(CHANGING_COMMANDS)("cures the fault with $start", async (row) => {
-  const pattern = patternOf(templates.find((each) => each.startsWith(row.start)) ?? "");
+  const isOfRow = (template: string): boolean =>
+    CHANGING_COMMANDS.find(({ start }) => template.startsWith(start)) === row;
+  const pattern = patternOf(templates.find(isOfRow) ?? "");
   const printed = async (): Promise<string[]> =>
-    (await printedCommands()).filter((command) => pattern.test(command));
+    (await (row.switches ? switchCommands(row.switches) : printedCommands())).filter((command) =>
+      pattern.test(command),
+    );
   await create(row.objects);
 
   const [command = expect.fail("Herald doesn't print the command")] = await printed();
@@ -127,4 +141,20 @@ async function printedCommands(): Promise<string[]> {
     ),
     ...pins.map(({ service }) => unpinCommand(service)),
   ];
+}
+
+/** Reads the cluster as the plugin does, and returns the commands of the check before a switch. */
+async function switchCommands(
+  switches: NonNullable<ChangingCommand["switches"]>,
+): Promise<string[]> {
+  const options = { client, clock, namespace: NAMESPACE };
+  if ("to" in switches) {
+    const effects = simulateSwitchBack(await readForWayBack(options), switches.to);
+    return effects.flatMap(({ command }) => command ?? []);
+  }
+  const { snapshot, surroundings } = await readMetalLbCluster(options);
+  const running = installationOf(snapshot, switches.from.version) ?? expect.unreachable();
+  const metalLb = { ...running, ...switches.from };
+  const { effects } = simulateSwitch({ snapshot, surroundings, metalLb });
+  return effects.flatMap(({ command }) => command ?? []);
 }

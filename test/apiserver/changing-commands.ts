@@ -4,6 +4,8 @@
  * checks that none is missing.
  */
 import { node, pod, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { MetalLbRelease } from "../../lib/diagnosis/switch/metallb-release.ts";
+import { EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 
 /** Herald's namespace in these faults. */
 export const NAMESPACE = "metallb-system";
@@ -21,6 +23,8 @@ export interface ChangingCommand {
   readonly effect: string | RegExp;
   /** The pod that Kubernetes would delete afterwards. The API server runs without controllers. */
   readonly deletedPod?: string;
+  /** Set if `simulate switch` or `simulate switch-back` prints the command, for this MetalLB. */
+  readonly switches?: { readonly from: MetalLbRelease } | { readonly to: MetalLbRelease };
 }
 
 function core(kind: string, object: object): object {
@@ -82,8 +86,75 @@ const ALLOCATED = { "metallb.io/ip-allocated-from-pool": "lan" };
 const PORT = { port: 80, nodePort: 30002 };
 const KUBE_PROXY = 'ipvs:\n  scheduler: lc\n  strictARP: false\nmode: "ipvs"\n';
 
-/** One row for each command. */
+const PEER = { myASN: 1, peerASN: 2, peerAddress: "198.51.100.1" };
+const METALLB_SPEAKER = metalLbPod("speaker", "metallb-speaker-x2b4z");
+const NATIVE = { version: "0.15.2", mode: "native" } as const;
+const BEFORE_NEW_ANNOTATIONS = { version: "0.14.8", mode: "native" } as const;
+const READ_ANNOTATIONS = "kubectl get service web --output jsonpath={.metadata.annotations}";
+const READ_PEER = `kubectl get bgppeers.metallb.io router ${HERE} --output jsonpath=`;
+
+function annotated(annotations: Record<string, string>): object {
+  return core("Service", service("web", "192.0.2.1", { annotations }));
+}
+
+/** The commands of the checks before a switch from MetalLB, and before the way back. */
+const SWITCH_COMMANDS: readonly ChangingCommand[] = [
+  {
+    start: "kubectl annotate service ${name} --namespace ${namespace} ${keys",
+    switches: { from: BEFORE_NEW_ANNOTATIONS },
+    objects: [
+      POOL,
+      METALLB_SPEAKER,
+      annotated({ "metallb.io/loadBalancerIPs": "192.0.2.9", a: "b" }),
+    ],
+    read: READ_ANNOTATIONS,
+    effect: '{"a":"b"}',
+  },
+  {
+    start: "kubectl patch bgppeers.metallb.io ${name} --namespace ${namespace}",
+    switches: { from: { version: "0.14.9", mode: "frr" } },
+    objects: [
+      METALLB_SPEAKER,
+      custom("IPAddressPool", "six", { addresses: ["2001:db8::/120"] }),
+      custom("BGPAdvertisement", "all", {}),
+      custom("BGPPeer", "router", PEER),
+    ],
+    read: `${READ_PEER}'{.spec.dualStackAddressFamily} {.spec.peerAddress}'`,
+    effect: `true ${PEER.peerAddress}`,
+  },
+  {
+    start: "kubectl annotate service ${name} --namespace ${namespace} --overwrite",
+    switches: { to: BEFORE_NEW_ANNOTATIONS },
+    objects: [POOL, annotated({ "metallb.io/address-pool": "lan" })],
+    read: READ_ANNOTATIONS,
+    effect: '{"metallb.io/address-pool":"lan","metallb.universe.tf/address-pool":"lan"}',
+  },
+  {
+    start: "kubectl patch bgppeers.metallb.io ${name} --namespace ${snapshot.namespace}",
+    switches: { to: NATIVE },
+    objects: [custom("BGPPeer", "router", { ...PEER, holdTime: "30s", keepaliveTime: "10s" })],
+    read: `${READ_PEER}'{.spec.holdTime}{.spec.keepaliveTime}'`,
+    effect: "30s",
+  },
+  {
+    start: "kubectl delete bfdprofiles.metallb.io ",
+    switches: { to: NATIVE },
+    objects: [custom("BFDProfile", "fast", {})],
+    read: `kubectl get bfdprofiles.metallb.io ${HERE} --output name`,
+    effect: "",
+  },
+  {
+    start: "kubectl label nodes ",
+    switches: { to: NATIVE },
+    objects: [core("Node", node("node2", { [EXCLUDE_LABEL]: "false", rack: "a" }))],
+    read: "kubectl get node node2 --output jsonpath={.metadata.labels}",
+    effect: /^(?!.*exclude).*"rack":"a"/,
+  },
+];
+
+/** One row for each command. A template belongs to the first row that it starts with. */
 export const CHANGING_COMMANDS: readonly ChangingCommand[] = [
+  ...SWITCH_COMMANDS,
   {
     start: "kubectl patch service ",
     objects: [
@@ -197,7 +268,7 @@ export const CHANGING_COMMANDS: readonly ChangingCommand[] = [
         endpoints: [{ addresses: ["10.1.0.1"], nodeName: "node1" }],
       },
     ],
-    read: "kubectl get service web --output jsonpath={.metadata.annotations}",
+    read: READ_ANNOTATIONS,
     effect: JSON.stringify(ALLOCATED),
   },
   {

@@ -9,6 +9,7 @@ import {
   type IpAddress,
   rangeContains,
 } from "../../net/ip-address.ts";
+import { shell } from "../../shell-command.ts";
 import { describePoolWarning } from "../../status/network-faults.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
@@ -85,7 +86,8 @@ function wishesFor(ip: IpAddress, { services, cluster }: ClusterView): string[] 
   return [...services].flatMap(([key, { object }]) => {
     const wish = readServiceRequest(object, loadBalancerClass, {});
     if (wish.kind === "wanted" && includesAddress(wish.request.addresses, ip)) {
-      return `Service ${key} requests it. 'kubectl herald explain ${key}' says why it lacks it.`;
+      const explain = shell`kubectl herald explain ${key}`;
+      return `Service ${key} requests it. '${explain}' says why it lacks it.`;
     }
     const former = recordedFormerOf(object)?.addresses ?? [];
     return includesAddress(former, ip) ? `Service ${key} had it before.` : [];

@@ -102,13 +102,13 @@ function addressPools({ metalLb, surroundings }: SwitchInput): Missing[] {
 function bgpExtras({ surroundings }: SwitchInput): Missing[] {
   return surroundings.bgpExtras
     .filter(({ data = {} }) => Object.values(data).some((text) => text.trim() !== ""))
-    .map(({ metadata }) => unreadByHerald("ConfigMap", { metadata }));
+    .map(({ metadata }) => unreadByHerald("ConfigMap", "configmap", { metadata }));
 }
 
 function frrConfigurations({ surroundings }: SwitchInput): Missing[] {
   return surroundings.frrConfigurations
     .filter(isOwnFrrConfiguration)
-    .map((each) => unreadByHerald("FRRConfiguration", each));
+    .map((each) => unreadByHerald("FRRConfiguration", "frrconfigurations.frrk8s.metallb.io", each));
 }
 
 /** Each of MetalLB's speakers writes one that selects its node, named metallb-NODE. */
@@ -120,15 +120,14 @@ function isOwnFrrConfiguration({ metadata, spec }: CustomResource): boolean {
   return hasEffect && metadata.name !== `metallb-${textOf(node)}`;
 }
 
-function unreadByHerald(kind: string, { metadata }: CustomResource): Missing {
+function unreadByHerald(kind: string, resource: string, { metadata }: CustomResource): Missing {
   const { namespace, name } = namespacedNameOf(metadata);
   return {
     subject: { kind, namespace, name },
     reason: "NotRead",
     message: "It extends MetalLB's BGP configuration, and Herald doesn't read it.",
     nextStep: "If you need it, stay with MetalLB. Otherwise, delete it.",
-    command: shell`kubectl get ${kind.toLowerCase()} ${name} --namespace ${namespace}
-      --output yaml`,
+    command: shell`kubectl get ${resource} ${name} --namespace ${namespace} --output yaml`,
   };
 }
 

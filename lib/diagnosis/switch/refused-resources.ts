@@ -43,6 +43,10 @@ interface Unsupported extends Pick<Effect, "nextStep" | "command"> {
   readonly what: string;
 }
 
+function resourceOf(kind: string): string {
+  return `${kind.toLowerCase()}.metallb.io`;
+}
+
 /**
  * An error for each fault that Herald finds in a resource.
  *
@@ -55,8 +59,7 @@ export function invalidResources({ snapshot, errors }: ClusterView, consequence:
     reason: isConflict === true ? "Conflict" : "Invalid",
     message: `${path}: ${message}. ${consequence}`,
     nextStep: "Correct it first.",
-    command: shell`kubectl edit ${`${kind.toLowerCase()}.metallb.io`} ${name}
-      --namespace ${snapshot.namespace}`,
+    command: shell`kubectl edit ${resourceOf(kind)} ${name} --namespace ${snapshot.namespace}`,
   }));
 }
 

@@ -146,7 +146,8 @@ function poolAdvice(service: AssignedService, { metalLb, after }: Context): Advi
   return {
     message,
     nextStep: `Let the pools and the Service's request allow ${listOf(lostBy(service))} again.`,
-    command: shell`kubectl get ipaddresspools --namespace ${after.view.snapshot.namespace}`,
+    command: shell`kubectl get ipaddresspools.metallb.io
+      --namespace ${after.view.snapshot.namespace}`,
   };
 }
 
