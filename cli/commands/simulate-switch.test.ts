@@ -307,3 +307,9 @@ test("names what it may not read", async () => {
     out: expect.stringMatching(/^Not checked: .*bgpextras \(no RBAC permission\)/m),
   });
 });
+
+test("says that it doesn't read the Secret that a BGPPeer names", async () => {
+  const bgpPeers = [peer("router", { passwordSecret: { name: "missing" } })];
+  const { out } = await herald("simulate switch", { ...METALLB, ...BGP, bgpPeers });
+  expect(out).toMatch(/^Not checked: .*the Secrets with BGP passwords/m);
+});

@@ -59,7 +59,9 @@ export async function predictSwitch(context: CliContext, flags: SwitchFlags): Pr
     "the firewall",
     "Helm's version",
     "the nodes' interfaces and subnets",
-    ...(snapshot.bgpPeers.length > 0 ? ["the routers and their static route"] : []),
+    ...(snapshot.bgpPeers.length > 0
+      ? ["the Secrets with BGP passwords", "the routers and their static route"]
+      : []),
     ...(procedure.name === "ArgoCD" ? ["the Helm value crds.enabled"] : []),
     ...forbidden.map((what) => `${what} (no RBAC permission)`),
   ];
