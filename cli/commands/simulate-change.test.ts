@@ -306,6 +306,7 @@ describe("simulate delete", () => {
       {},
       [1, "error db LosesAddress", "error web LosesAddress", "warning layer2 UnknownName"],
     ],
+    ["node/node2", {}, [1, "error db NoLongerAnnounced"]],
     [
       "L2Advertisement/layer2",
       {},

@@ -74,13 +74,27 @@ export function changedSnapshot(
     services,
     namespaces: namespacesFor(services, lists.namespaces),
     endpointSlices: [
-      ...snapshot.endpointSlices.filter((slice) => !isSliceOfAny(slice, replaced)),
+      ...withoutPodsOn(keysIn("nodes", change.deleted), snapshot.endpointSlices).filter(
+        (slice) => !isSliceOfAny(slice, replaced),
+      ),
       ...withUnknownPods.flatMap((service) => assumedSlices(service, lists.nodes)),
     ],
     bgpSessions: snapshot.bgpSessions.filter((each) =>
       samePeers.includes(sessionStatus(each).bgpPeer),
     ),
   };
+}
+
+/** Kubernetes deletes the pods of a Node that is deleted. */
+function withoutPodsOn(
+  nodes: ReadonlySet<string>,
+  slices: Snapshot["endpointSlices"],
+): Snapshot["endpointSlices"] {
+  if (nodes.size === 0) return slices;
+  return slices.map((slice) => ({
+    ...slice,
+    endpoints: (slice.endpoints ?? []).filter(({ nodeName = "" }) => !nodes.has(nodeName)),
+  }));
 }
 
 function changedList(
