@@ -20,11 +20,20 @@ import {
   readContext,
   type UserEntry,
 } from "./kubeconfig.ts";
-import { execLogin, type Identity, type LoginTools, oidcLogin } from "./login.ts";
+import { execLogin, type Identity, type Login, type LoginTools, oidcLogin } from "./login.ts";
+import { proxyOf } from "./proxy.ts";
 
 const SERVICE_ACCOUNT_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 /** The extension of a cluster that configures its credential plugin. */
 const EXEC_EXTENSION = "client.authentication.k8s.io/exec";
+
+/** The kubeconfig that kubectl would use. */
+export interface UserKubeConfig {
+  readonly kubeConfig: KubeConfig;
+  readonly exactFlags: ConnectionFlags;
+  /** Makes a credential plugin run again. */
+  readonly onUnauthorized?: (() => void) | undefined;
+}
 
 /**
  * Loads the context that the flags name, or else the one that kubectl would use, and logs in.
@@ -34,15 +43,20 @@ const EXEC_EXTENSION = "client.authentication.k8s.io/exec";
 export async function loadUserKubeConfig(
   flags: ConnectionFlags,
   tools: LoginTools,
-): Promise<{ readonly kubeConfig: KubeConfig; readonly exactFlags: ConnectionFlags }> {
+): Promise<UserKubeConfig> {
   const context = await readContext(flags, tools.kubectl);
   if (context === undefined) return { kubeConfig: loadServiceAccount(flags), exactFlags: {} };
   const server = serverOf(context.cluster);
-  const credentials = credentialsOf(context, server, { flags, tools });
+  const { user } = context;
+  // kubectl sends no credentials without TLS.
+  const login =
+    user && server.protocol === "https:" ? loginOf({ ...context, user }, flags, tools) : undefined;
+  const credentials = credentialsOf(context, server, login);
   const kubeConfig = new ContextConfig(context, server, credentials);
   // Log in now, because a request that fails is sent again, which would repeat a failed login.
   await kubeConfig.applyToHTTPSOptions({});
-  return { kubeConfig, exactFlags: { kubeconfig: context.file, context: context.name } };
+  const exactFlags = { kubeconfig: context.file, context: context.name };
+  return { kubeConfig, exactFlags, onUnauthorized: login?.refused };
 }
 
 /** In a pod, kubectl uses the pod's service account if no context is set. */
@@ -78,7 +92,7 @@ class ContextConfig extends KubeConfig {
     this.#credentials = credentials;
     const { name, namespace, cluster } = context;
     const serverName = cluster["tls-server-name"];
-    const proxyUrl = proxyOf(cluster);
+    const proxyUrl = proxyOf(cluster, server, environment());
     const settings = {
       name,
       server: server.href.replace(/\/$/, ""),
@@ -100,10 +114,10 @@ class ContextConfig extends KubeConfig {
   override async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     await super.applyToHTTPSOptions(options);
     Object.assign(options, await this.#credentials());
-    const { server, "tls-server-name": serverName, "proxy-url": proxy } = this.#cluster;
+    const { server, "tls-server-name": serverName } = this.#cluster;
     if (serverName !== "") options.servername = serverName;
     // The agent for HTTP proxies doesn't add the brackets that CONNECT needs for an IPv6 address.
-    if (/^http/i.test(proxy)) {
+    if (this.getCurrentCluster()?.proxyUrl?.startsWith("http")) {
       Reflect.get(Object(options.agent), "options").host = new URL(server).hostname;
     }
   }
@@ -119,18 +133,6 @@ function serverOf(cluster: ClusterEntry): URL {
   return url;
 }
 
-function proxyOf({ name, "proxy-url": proxy }: ClusterEntry): string | undefined {
-  if (proxy === "") return undefined;
-  const url = URL.parse(proxy);
-  if (url === null || !/^(https?|socks\w*):$/.test(url.protocol)) {
-    throw new Error(
-      `Set the field proxy-url of the cluster "${name}" to a URL like http://HOST:PORT.`,
-    );
-  }
-  // kubectl lets a SOCKS5 proxy resolve the server's name. client-node does so only for socks5h.
-  return url.href.replace(/^socks5:/, "socks5h:");
-}
-
 /**
  * Returns a function that reads the present credentials. It reads their files each time, because
  * other programs renew them.
@@ -138,11 +140,10 @@ function proxyOf({ name, "proxy-url": proxy }: ClusterEntry): string | undefined
 function credentialsOf(
   context: ContextEntry,
   server: URL,
-  { flags, tools }: { readonly flags: ConnectionFlags; readonly tools: LoginTools },
+  login: Login | undefined,
 ): () => Promise<Credentials> {
   const { cluster, user } = context;
   const impersonation = user === undefined ? {} : impersonationOf(user);
-  // kubectl sends no credentials without TLS.
   if (server.protocol === "http:") return async () => ({ headers: impersonation });
   if (user === undefined && context.userName !== "") {
     throw new Error(
@@ -158,10 +159,9 @@ function credentialsOf(
       ...tls.getCACertificates("system"),
     ]);
   }
-  const logIn = user && loginOf({ ...context, user }, flags, tools);
   return async () => {
     const ca = readPem(cluster, "certificate-authority");
-    const { token, ...identity } = (await logIn?.()) ?? {};
+    const { token, ...identity } = (await login?.identity()) ?? {};
     const authorization = token ? { authorization: `Bearer ${token}` } : {};
     return { ...identity, ca, headers: { ...impersonation, ...authorization } };
   };
@@ -181,19 +181,22 @@ function loginOf(
   context: ContextEntry & { readonly user: UserEntry },
   flags: ConnectionFlags,
   tools: LoginTools,
-): () => Promise<Identity> {
+): Login {
   const { user, cluster } = context;
   const { exec, "auth-provider": provider } = user;
   if (provider && provider.name !== "oidc") {
     throw unsupported(`the auth-provider "${provider.name}"`, user);
   }
   const renewOidc = provider && oidcLogin(context, flags, tools);
-  const runExec = exec && execLogin({ exec, user, clusterInfo: () => infoOf(cluster) }, tools);
-  return async () => {
-    const identity = readIdentity(user);
-    if (identity.token || identity.auth) return identity;
-    if (runExec && identity.cert === undefined) return runExec();
-    return { ...identity, token: await renewOidc?.() };
+  const plugin = exec && execLogin({ exec, user, clusterInfo: () => infoOf(cluster) }, tools);
+  return {
+    async identity() {
+      const identity = readIdentity(user);
+      if (identity.token || identity.auth) return identity;
+      if (plugin && identity.cert === undefined) return plugin.identity();
+      return { ...identity, token: await renewOidc?.() };
+    },
+    refused: () => plugin?.refused(),
   };
 }
 

@@ -23,6 +23,11 @@ const UNATTENDED_TIMEOUT_MS = 180_000;
  * undone.
  */
 const RETRY_MS = 60_000;
+/**
+ * The pause after the API server has also refused the result of a new login. It doubles with each
+ * further refusal, up to `RETRY_MS`. Without it, each retry of each watch would start a login.
+ */
+const REFUSED_MS = 1_000;
 
 /** What a login needs from outside. */
 export interface LoginTools extends Pick<CliContext, "clock" | "kubectl" | "progress"> {
@@ -59,20 +64,34 @@ const EXEC_CREDENTIAL = v.object({
   }),
 });
 
+/** A way to get the user's identity. */
+export interface Login {
+  /** Returns the identity for the next request. */
+  readonly identity: () => Promise<Identity>;
+  /** Reports that the API server has answered 401 to the last identity. */
+  readonly refused: () => void;
+}
+
 /**
- * Returns a function that runs a credential plugin, unless its last result is still valid, as
+ * A login that runs a credential plugin, and keeps its result until that expires or is refused, as
  * plugin/pkg/client/auth/exec/exec.go in client-go does. The library @kubernetes/client-node can
  * run one too, but hides what it prints or asks.
  */
-export function execLogin(options: ExecOptions, tools: LoginTools): () => Promise<Identity> {
+export function execLogin(options: ExecOptions, tools: LoginTools): Login {
   const { clock } = tools;
   let identity: Promise<Identity> | undefined;
   let expiresMs = 0;
   let failures = 0;
+  /** When the identity came. Undefined during a login, and after a failure or a refusal. */
+  let receivedMs: number | undefined;
+  /** How many identities in a row were refused while they were new. */
+  let refusals = 0;
   const logIn = async (): Promise<Identity> => {
+    receivedMs = undefined;
     try {
       const credential = parseCredential(await runExec(options, tools));
       expiresMs = credential.expiresMs;
+      receivedMs = clock.wallMs();
       failures = 0;
       return credential.identity;
     } catch (error) {
@@ -81,9 +100,19 @@ export function execLogin(options: ExecOptions, tools: LoginTools): () => Promis
       throw new Error(describeFailure(options, error, tools), { cause: error });
     }
   };
-  return () => {
-    if (identity === undefined || clock.wallMs() >= expiresMs) identity = logIn();
-    return identity;
+  return {
+    identity() {
+      if (identity === undefined || clock.wallMs() >= expiresMs) identity = logIn();
+      return identity;
+    },
+    refused() {
+      if (receivedMs === undefined) return;
+      if (clock.wallMs() - receivedMs > RETRY_MS) refusals = 0;
+      const keptMs = Math.min((2 ** refusals - 1) * REFUSED_MS, RETRY_MS);
+      expiresMs = Math.min(expiresMs, receivedMs + keptMs);
+      refusals += 1;
+      receivedMs = undefined;
+    },
   };
 }
 

@@ -87,6 +87,12 @@ describe.each([
     expect(proxiedHosts).toContain(PRIVATE_HOST);
   });
 
+  test("can also come from HTTPS_PROXY", async () => {
+    const HTTPS_PROXY = `${scheme}://127.0.0.1:${await listen(createProxy())}`;
+    const cluster = { server: `https://${PRIVATE_HOST}:${apiPort}` };
+    expect(await runStatus(user, cluster, [], { HTTPS_PROXY })).toContain(EMPTY_CLUSTER);
+  });
+
   test("a certificate for another name is rejected", async () => {
     const cluster = { ...(await through(createProxy())), "tls-server-name": "other.invalid" };
     expect(await runStatus(user, cluster)).toContain("does not match certificate");
@@ -142,6 +148,16 @@ test("a kubeconfig without a CA works without the newer functions of Node.js", a
 describe("logins", () => {
   test("a wrong token is rejected", async () => {
     expect(await runStatus({ token: EXPIRED_TOKEN })).toContain("credentials");
+  });
+
+  test("a credential plugin runs again after its token was refused", async () => {
+    const script = 'if [ -e "$0" ]; then t=$1; else t=old; : >"$0"; fi; echo "status: {token: $t}"';
+    const exec = {
+      apiVersion: "client.authentication.k8s.io/v1",
+      command: "sh",
+      args: ["-c", script, join(directory, "has-run"), VALID_TOKEN],
+    };
+    expect(await runStatus({ exec })).toContain(EMPTY_CLUSTER);
   });
 
   test("the oidc provider uses a valid ID token without renewing it", async () => {

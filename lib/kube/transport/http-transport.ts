@@ -60,6 +60,8 @@ export interface HttpResponse extends ConnectionResponse {
 export interface HttpTransportOptions {
   /** The server's address and the credentials: `loadKubeConfig()`. */
   readonly kubeConfig: KubeConfig;
+  /** Called when the server has refused the present credentials, before they are read again. */
+  readonly onUnauthorized?: (() => void) | undefined;
   /** The User-Agent header, such as "herald-controller/0.1.0". */
   readonly userAgent: string;
   readonly clock: Clock;
@@ -185,8 +187,12 @@ export class HttpTransport {
       } else {
         const { body } = request;
         const length = body === undefined ? {} : { "content-length": `${Buffer.byteLength(body)}` };
-        const headers = { ...this.#headers, ...request.headers, ...length };
+        const headers: Record<string, string> = { ...this.#headers, ...request.headers, ...length };
         const response = await monitored.connection.send({ ...request, headers, signal });
+        // A late answer to a former token says nothing about the present one.
+        if (response.code === 401 && headers["authorization"] === this.#headers["authorization"]) {
+          this.#options.onUnauthorized?.();
+        }
         const interruption = (options?: ErrorOptions): KubeError | undefined =>
           monitored.end && this.#noResponse(monitored.end, "the connection was replaced", options);
         return { ...response, interruption };
