@@ -2,6 +2,7 @@
  * Names the typing mistakes that are hard to see, such as the en dash that a word processor makes
  * of a hyphen. They only get a message: correcting them would change what stored objects mean.
  */
+import { shorten } from "./shorten.ts";
 
 /** A quotation has at most this many characters of the text, so that what follows it isn't cut. */
 const MAX_QUOTED = 100;
@@ -57,8 +58,7 @@ function describeCharacter(text: string, names: typeof DECEPTIVE): string | unde
 
 /** The text in quotation marks, with escapes such as \u2013 for all but printable ASCII. */
 export function quoteVisibly(text: string): string {
-  const short = text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED)}...` : text;
-  return JSON.stringify(short).replaceAll(
+  return JSON.stringify(shorten(text, MAX_QUOTED)).replaceAll(
     /[^ -~]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );

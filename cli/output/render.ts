@@ -1,7 +1,8 @@
-/** Turns blocks into text for a terminal or a pipe. */
 import { styleText } from "node:util";
 import stringWidth from "string-width";
 import wrapAnsi from "wrap-ansi";
+/** Turns blocks into text for a terminal or a pipe. */
+import { shorten } from "../../lib/shorten.ts";
 import type { Block, Table, Text, Tone } from "./blocks.ts";
 
 /** The width of the output device, and whether it shows colors. */
@@ -73,7 +74,7 @@ function inline(text: Text, screen: Screen): string {
 }
 
 function clip(text: string): string {
-  return text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}...` : text;
+  return shorten(text, MAX_TEXT_LENGTH);
 }
 
 function paint(format: keyof typeof FORMATS, text: string, { hasColors }: Screen): string {

@@ -1,4 +1,3 @@
-/** Tells the user why the API server refuses to update the status of a Service. */
 import { isConflict, KubeError } from "../../lib/kube/client.ts";
 import {
   type EventRecorder,
@@ -9,6 +8,8 @@ import type { Informer } from "../../lib/kube/informer.ts";
 import { keyOf, type Service, services } from "../../lib/kube/objects.ts";
 import type { CachedService } from "../../lib/kube/strip.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+/** Tells the user why the API server refuses to update the status of a Service. */
+import { shorten } from "../../lib/shorten.ts";
 import { warningOf } from "../../lib/status/network-faults.ts";
 import {
   deniedBy,
@@ -98,7 +99,7 @@ export class RefusalReporter {
     const refusal: Refusal = this.#refusals.get(key) ?? { messages: new Map() };
     const before = deniedBy(messageOf(refusal));
     const oneLine = message.replaceAll(/[\s\p{C}]+/gu, " ").trim();
-    refusal.messages.set(part, oneLine.slice(0, MAX_MESSAGE_LENGTH).toWellFormed());
+    refusal.messages.set(part, shorten(oneLine, MAX_MESSAGE_LENGTH));
     // A new text alone causes no event, because a webhook can word each refusal differently.
     const isNew = !this.#refusals.has(key) || deniedBy(messageOf(refusal)) !== before;
     this.#refusals.set(key, refusal);

@@ -1,6 +1,7 @@
-/** Decodes and encodes AdmissionReview (admission.k8s.io/v1). Pure. */
 import * as v from "valibot";
 import type { CustomResource } from "../../lib/kube/objects.ts";
+/** Decodes and encodes AdmissionReview (admission.k8s.io/v1). Pure. */
+import { shorten } from "../../lib/shorten.ts";
 
 /** A malformed AdmissionReview. The message says which field is wrong. */
 export class ReviewError extends Error {
@@ -99,7 +100,7 @@ export function encodeAdmissionReview(
   const shown =
     warnings.length === 0
       ? {}
-      : { warnings: warnings.map((warning) => warning.slice(0, MAX_WARNING)) };
+      : { warnings: warnings.map((warning) => shorten(warning, MAX_WARNING)) };
   return {
     apiVersion: ADMISSION,
     kind: "AdmissionReview",

@@ -1,10 +1,11 @@
+import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../config/service-conditions.ts";
+import type { Condition } from "../kube/objects.ts";
+import { isSameExcept } from "../same-fields.ts";
 /**
  * Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md
  * lists all reasons.
  */
-import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../config/service-conditions.ts";
-import type { Condition } from "../kube/objects.ts";
-import { isSameExcept } from "../same-fields.ts";
+import { shorten } from "../shorten.ts";
 
 /** A condition without its `lastTransitionTime`. */
 export type NewCondition = Omit<Condition, "lastTransitionTime">;
@@ -17,7 +18,7 @@ export const MAX_CONDITION_MESSAGE = 4096;
 
 /** Truncates the message of a condition or an event if it's too long. */
 export function clipMessage(text: string): string {
-  return text.length > MAX_CONDITION_MESSAGE ? `${text.slice(0, MAX_CONDITION_MESSAGE)}...` : text;
+  return shorten(text, MAX_CONDITION_MESSAGE);
 }
 
 /** The condition of this type, or undefined. */

@@ -3,6 +3,7 @@
  * type, or adds an error with the field's path. None throws. null counts as absent, as in the API
  * server. Decision 0007 explains why this isn't valibot.
  */
+import { shorten } from "../shorten.ts";
 import type { FieldError } from "./config.ts";
 
 /**
@@ -28,7 +29,7 @@ export class FieldErrors {
 
   /** Adds an error for the field at `path`. Long messages are truncated. */
   add(path: string, message: string, isConflict = false): void {
-    const short = message.length > MAX_MESSAGE ? `${message.slice(0, MAX_MESSAGE)}...` : message;
+    const short = shorten(message, MAX_MESSAGE);
     this.#errors.push({
       ...this.#object,
       path,

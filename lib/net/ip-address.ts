@@ -2,6 +2,7 @@
  * IP addresses and ranges as values. They are parsed once, compared as integers, and printed in one
  * canonical form, which is also the key of every map. RFC 4291 §2.2, RFC 5952 §4.
  */
+import { shorten } from "../shorten.ts";
 import { quoteMistyped, quoteVisibly } from "../typing-mistakes.ts";
 
 /** The version of the Internet Protocol, spelled as in a Service's `ipFamilies`. */
@@ -58,7 +59,7 @@ export function familyBits(family: IpFamily): bigint {
  */
 export function parseIpAddress(text: string): IpAddress {
   if (text.length > MAX_ADDRESS_TEXT) {
-    const start = `${text.slice(0, MAX_ADDRESS_TEXT)}...`;
+    const start = shorten(text, MAX_ADDRESS_TEXT);
     throw new AddressError(`invalid IP address ${quoteMistyped(start)}`);
   }
   const value = isIpv6(text) ? parseIpv6(text) : undefined;

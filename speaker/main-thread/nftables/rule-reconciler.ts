@@ -3,6 +3,7 @@
 import { messageOf } from "../../../lib/error-message.ts";
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
+import { shorten } from "../../../lib/shorten.ts";
 import type { Nftables } from "./nftables.ts";
 
 /**
@@ -75,5 +76,5 @@ export class RuleReconciler {
 /** The first line of an error of `nft`, without the position in the script. */
 function reasonOf(error: unknown): string {
   const [line = ""] = messageOf(error).split("\n");
-  return line.replace(/^.*Error: /, "").slice(0, MAX_ERROR_LENGTH);
+  return shorten(line.replace(/^.*Error: /, ""), MAX_ERROR_LENGTH);
 }
