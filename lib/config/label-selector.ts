@@ -3,6 +3,7 @@
  * rules of Kubernetes, a selector must not repeat a value, requirement, or selector, because that
  * is usually a mistake.
  */
+import { isDnsName } from "../net/dns-name.ts";
 import { quoteMistyped } from "../typing-mistakes.ts";
 import type { LabelRequirement, LabelSelector, Labels } from "./config.ts";
 import {
@@ -15,10 +16,7 @@ import {
 
 /** Maximum length of a label's name and value in Kubernetes. */
 const MAX_LABEL_NAME = 63;
-/** Maximum length of the prefix of a label's key, which is a DNS name. */
-const MAX_LABEL_PREFIX = 253;
 const LABEL_NAME = /^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$/;
-const DNS_NAME = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
 const OPERATORS: ReadonlySet<string> = new Set<LabelRequirement["operator"]>([
   "In",
   "NotIn",
@@ -171,8 +169,7 @@ function checkLabelKey(field: Field, key: string): void {
   const slash = key.indexOf("/");
   const prefix = slash < 0 ? undefined : key.slice(0, slash);
   const name = key.slice(slash + 1);
-  const prefixOk =
-    prefix === undefined || (prefix.length <= MAX_LABEL_PREFIX && DNS_NAME.test(prefix));
+  const prefixOk = prefix === undefined || isDnsName(prefix);
   if (!prefixOk || !isLabelName(name)) {
     field.errors.add(field.path, `invalid label key ${quoteMistyped(key)}`);
   }

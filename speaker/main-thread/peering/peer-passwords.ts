@@ -1,7 +1,3 @@
-/**
- * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
- * so that the chart can limit the speakers to these Secrets.
- */
 import {
   type BgpPassword,
   type BgpPeer,
@@ -11,6 +7,11 @@ import {
 import type { FieldError } from "../../../lib/config/config.ts";
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
+/**
+ * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
+ * so that the chart can limit the speakers to these Secrets.
+ */
+import { isDnsName } from "../../../lib/net/dns-name.ts";
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { mistakeIn, quoteMistyped } from "../../../lib/typing-mistakes.ts";
 
@@ -149,6 +150,12 @@ export class PeerPasswords {
       (text) => mistakeIn(text) !== undefined,
     );
     if (mistyped !== undefined) return `Correct ${quoteMistyped(mistyped)} in passwordSecret.`;
+    if (!isDnsName(secret.name)) {
+      return (
+        `Correct ${quoteMistyped(secret.name)} in passwordSecret. ` +
+        'The name of a Secret has only lowercase letters, digits, "-", and ".".'
+      );
+    }
     if (secret.namespace === undefined || secret.namespace === namespace) return undefined;
     return `Secret ${secret.name} must be in namespace ${namespace}.`;
   }

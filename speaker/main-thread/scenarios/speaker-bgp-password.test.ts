@@ -21,6 +21,18 @@ beforeEach(async () => {
 afterEach(() => stopCluster(cluster));
 
 describe("a speaker whose BGP peer has a password", () => {
+  test.each(["a=b", "a,type!=x", "Router"])("says that no Secret can be named %s", async (name) => {
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, passwordSecret: { name } },
+    });
+    await cluster.clock.advance(10_000);
+    expect(configurationState()).toMatchObject({
+      errorSummary: expect.stringContaining(`Correct "${name}" in passwordSecret. The name of`),
+    });
+    expect(cluster.api.calls.filter(({ plural }) => plural === "secrets")).toEqual([]);
+  });
+
   test("keeps the session while its Secret is replaced, then reconnects", async () => {
     const put = (name: string, password: string): void => {
       cluster.api.put(secrets, {
