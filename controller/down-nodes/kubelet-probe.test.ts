@@ -133,3 +133,16 @@ describe("the probe of a kubelet", () => {
     expect(await answers()).toBe(true);
   });
 });
+
+test("probes the ExternalIP only of a node that has no InternalIP", async () => {
+  const external = { type: "ExternalIP", address: "192.0.2.1" };
+  const internal = { type: "InternalIP", address: "10.0.0.1" };
+  const nodeWith = (...addresses: (typeof external)[]): Node => ({
+    ...nodeAt(),
+    status: { addresses },
+  });
+  expect(await probe({ comparison: 1 }, nodeWith(external))).toBe("silent");
+  expect(await probe({ comparison: 1, "192.0.2.1": 1 }, nodeWith(external))).toBe("answered");
+  const both = nodeWith(external, internal);
+  expect(await probe({ comparison: 1, "192.0.2.1": 1 }, both)).toBe("silent");
+});

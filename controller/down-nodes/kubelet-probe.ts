@@ -114,10 +114,11 @@ export async function silentNodes(
   return answered.size === 0 ? undefined : new Set(waiting().map(({ metadata }) => metadata.name));
 }
 
-/** The node's first internal address of each IP family. */
+/** The node's first address of each IP family. An ExternalIP counts if it has no InternalIP. */
 export function addressesOf({ status }: Node): string[] {
-  const internal = (status?.addresses ?? []).filter(({ type }) => type === "InternalIP");
-  const byFamily = Map.groupBy(internal, ({ address }) => familyOf(address));
+  const byType = Map.groupBy(status?.addresses ?? [], ({ type }) => type);
+  const addresses = byType.get("InternalIP") ?? byType.get("ExternalIP") ?? [];
+  const byFamily = Map.groupBy(addresses, ({ address }) => familyOf(address));
   return [...byFamily.values()].flatMap(([first]) => first?.address ?? []);
 }
 

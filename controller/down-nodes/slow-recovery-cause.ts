@@ -87,7 +87,7 @@ function checkAddresses(ready: readonly Node[]): SlowRecoveryCause | undefined {
   const lacking = ready.find((node) => targetsOf(node).length === 0);
   if (lacking === undefined) return undefined;
   return {
-    message: `The controller can't probe a Node without an InternalIP: ${lacking.metadata.name}.`,
+    message: `The controller can't probe a Node without an IP address: ${lacking.metadata.name}.`,
     nextStep: "Check the kubelet's flag --node-ip.",
   };
 }
