@@ -15,6 +15,7 @@ import {
   type MetricsAuthOptions,
   type MetricsServerOptions,
   startMetricsServer,
+  startMetricsServerWhenFree,
 } from "./metrics-server.ts";
 import { countResults, createSharedMetrics } from "./metrics.ts";
 import { parseTlsSettings } from "./tls-settings.ts";
@@ -296,4 +297,29 @@ test("a port in use gives a clear error, and no certificate is created", async (
     `Cannot serve metrics on 127.0.0.1:${first.port}: another process uses the port.`,
   );
   expect(clock.timers).toBe(0);
+});
+
+test("a port that was in use opens once it's free, unless the server was closed", async () => {
+  const { registry } = createSharedMetrics();
+  const other = await start(undefined);
+  const options = { host, port: other.port, registry };
+  const failures: unknown[] = [];
+  const recovered = Promise.withResolvers<void>();
+  const retry = {
+    clock,
+    onFailure: (error: unknown) => failures.push(error),
+    onRecovery: recovered.resolve,
+  };
+  await (await startMetricsServerWhenFree(options, retry)).close();
+  expect(clock.timers).toBe(0);
+
+  const server = await startMetricsServerWhenFree(options, retry);
+  await clock.advance(5_000);
+  await expect.poll(() => clock.timers).toBe(1);
+  await other.close();
+  await clock.advance(5_000);
+  await recovered.promise;
+  const { status } = await fetch(`http://${host}:${other.port}/metrics`);
+  await server.close();
+  expect([status, failures.length]).toEqual([200, 2]);
 });

@@ -158,7 +158,7 @@ describeOnLab(
       const [address = ""] = await expectAddresses(lab(), "web", 1);
       assert.equal(await answeringLeader(lab(), "web", address), "node1");
       const log = readFileSync(join(lab().logFolder, "speaker-node1.log"), "utf8");
-      assert.match(log, /runs without metrics.*restart the speaker.*prometheus\.metricsPort/);
+      assert.match(log, /runs without metrics.*Free that port.*prometheus\.metricsPort/);
     });
 
     test("a host that is about to take the address learns that it is in use", async () => {
