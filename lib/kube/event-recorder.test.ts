@@ -152,3 +152,14 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events)[0]?.message).toHaveLength(1_024);
   });
 });
+
+test.each([true, false])("an event waits out an outage if it's still true: %s", async (isTrue) => {
+  const { client, clock, recorder } = setUp();
+  client.failNext({ error: new KubeError({ code: 503, reason: "Unavailable", message: "x" }) });
+  let isStillTrue = true;
+  recorder.event(reference, assigned, () => isStillTrue);
+  await clock.advance(0);
+  isStillTrue = isTrue;
+  await clock.advance(60_000);
+  expect(client.peekAll(events)).toHaveLength(Number(isTrue));
+});

@@ -1,11 +1,12 @@
-/**
- * Writes Kubernetes events in the background. `kubectl describe` shows them, but nothing may wait
- * for them: the queue is bounded, and events are written one at a time.
- */
 import { dropOldest } from "../drop-oldest.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
+/**
+ * Writes Kubernetes events in the background. `kubectl describe` shows them, but nothing may wait
+ * for them: the queue is bounded, and events are written one at a time.
+ */
+import { shorten } from "../shorten.ts";
 import { RetryBackoff } from "./backoff.ts";
 import { isConflict, isNotFound, isOutage, isThrottled, type KubeClient } from "./client.ts";
 import {
@@ -76,6 +77,7 @@ interface Entry {
   count: number;
   repeatedMs: number;
   isCreated: boolean;
+  isStillTrue?: (() => boolean) | undefined;
 }
 
 /**
@@ -100,8 +102,17 @@ export class EventRecorder {
     this.#options = options;
   }
 
-  /** Records an event; `reference` comes from `referenceTo`. */
-  event(reference: ObjectReference, { type, reason, message }: EventBody): void {
+  /**
+   * Records an event; `reference` comes from `referenceTo`.
+   *
+   * @param isStillTrue for an event that readers take for the present state. It's dropped if this
+   *   returns false before the write, which can be long after the call
+   */
+  event(
+    reference: ObjectReference,
+    { type, reason, message }: EventBody,
+    isStillTrue?: () => boolean,
+  ): void {
     const { clock } = this.#options;
     const subject = JSON.stringify([
       reference.kind,
@@ -111,13 +122,14 @@ export class EventRecorder {
       reason,
     ]);
     if (!this.#spendToken(subject)) return;
-    const body = { type, reason, message: message.slice(0, MAX_MESSAGE_LENGTH) };
+    const body = { type, reason, message: shorten(message, MAX_MESSAGE_LENGTH) };
     const key = `${subject} ${type} ${body.message}`;
     let entry = this.#entries.get(key);
     if (entry === undefined || clock.now() - entry.repeatedMs > REPEAT_WINDOW_MS) {
       entry = this.#newEntry(reference);
     }
     entry.count += 1;
+    entry.isStillTrue = isStillTrue;
     entry.repeatedMs = clock.now();
     this.#entries.delete(key);
     this.#entries.set(key, entry);
@@ -150,7 +162,8 @@ export class EventRecorder {
       .toString(16)
       .padStart(12, "0");
     return {
-      name: `${name.slice(0, 200)}.${suffix}`,
+      // A part of a name must not end with a dot or a dash.
+      name: `${name.slice(0, 200).replace(/[.-]+$/, "")}.${suffix}`,
       firstTimestamp: rfc3339Seconds(clock.wallMs()),
       count: 0,
       repeatedMs: 0,
@@ -186,6 +199,7 @@ export class EventRecorder {
     const retries = new RetryBackoff(clock, RETRY_MS);
     for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
+      if (entry.isStillTrue?.() === false) continue;
       try {
         await this.#write(entry, event);
         retries.succeeded();

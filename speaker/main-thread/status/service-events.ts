@@ -25,14 +25,12 @@ export class ServiceEvents {
 
   /**
    * Records that the node has started to announce the Service. Add nothing to the message, because
-   * programs that route floating IPs accept only this exact text.
+   * programs that route floating IPs accept only this exact text. They follow the last event, so
+   * one that had to wait for the API server is written only if `stillAnnounces`.
    */
-  nodeAssigned(key: string, protocol: "layer2" | "bgp"): void {
-    this.#record(key, {
-      type: "Normal",
-      reason: "nodeAssigned",
-      message: `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"`,
-    });
+  nodeAssigned(key: string, protocol: "layer2" | "bgp", stillAnnounces?: () => boolean): void {
+    const message = `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"`;
+    this.#record(key, { type: "Normal", reason: "nodeAssigned", message }, stillAnnounces);
   }
 
   /** Records that the node should announce the Service, but has no usable interface. */
@@ -50,8 +48,9 @@ export class ServiceEvents {
     });
   }
 
-  #record(key: string, event: EventBody): void {
+  #record(key: string, event: EventBody, isStillTrue?: () => boolean): void {
     const service = this.#services.get(key);
-    if (service !== undefined) this.#recorder.event(referenceTo(services, service), event);
+    if (service === undefined) return;
+    this.#recorder.event(referenceTo(services, service), event, isStillTrue);
   }
 }

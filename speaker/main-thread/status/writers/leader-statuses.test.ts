@@ -36,6 +36,8 @@ const stop = (count = stops.length): Promise<unknown> =>
 
 /** One node's speaker on the shared API server. */
 class Speaker {
+  /** The Services for which it has found that a second leader has gone. */
+  readonly wonBack: string[] = [];
   readonly #statuses: LeaderStatuses;
 
   constructor(node: string, ...leads: readonly string[]) {
@@ -47,7 +49,7 @@ class Speaker {
       owner: () => owner,
       onResult: () => {},
     });
-    this.#statuses = new LeaderStatuses(node, statuses, clock);
+    this.#statuses = new LeaderStatuses(node, statuses, clock, (key) => this.wonBack.push(key));
     const informer: Informer<CustomResource> = new Informer({
       ...common,
       type: serviceL2Statuses,
@@ -207,6 +209,28 @@ describe("LeaderStatuses", () => {
     one.lose(SERVICE);
     await clock.advance(2_000);
     expect(statuses()).toEqual(leader("node2"));
+  });
+
+  test.each([500, 12_000, 600_000])("notices when a split of %i ms has ended", async (ms) => {
+    const one = start("node1", SERVICE);
+    const two = start("node2");
+    await clock.advance(30_000);
+    two.lead(SERVICE);
+    await clock.advance(ms);
+    one.wonBack.length = two.wonBack.length = 0;
+    two.lose(SERVICE);
+    await clock.advance(600_000);
+    expect([one.wonBack, two.wonBack]).toEqual([[SERVICE], []]);
+  });
+
+  test("takes a handover for no split", async () => {
+    const one = start("node1", SERVICE);
+    const two = start("node2");
+    await clock.advance(30_000);
+    two.lead(SERVICE);
+    one.lose(SERVICE);
+    await clock.advance(600_000);
+    expect([one.wonBack, two.wonBack]).toEqual([[], []]);
   });
 
   test("a former leader doesn't delete the object of its successor later", async () => {

@@ -10,7 +10,7 @@ import type { Change } from "../../../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../../../lib/kube/objects-by-service.ts";
 import type { CustomResource } from "../../../../lib/kube/objects.ts";
 import { identityOf } from "../../../../lib/kube/strip.ts";
-import { type Clock, rfc3339Seconds } from "../../../../lib/runtime/clock.ts";
+import { type Clock, rfc3339Seconds, type Timer } from "../../../../lib/runtime/clock.ts";
 import type { LeadReason } from "../../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../../layer2/network-interface.ts";
 import {
@@ -36,6 +36,12 @@ const DELETE_AFTER_MS = [1_000, 2_000, 4_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS
  * one starts again with the shortest delay.
  */
 const COMES_BACK_MS = 60_000;
+/**
+ * A second leader counts as gone when only this node's object has existed for this long. One that
+ * still runs usually restores its object sooner, and the last event of one that has stepped down
+ * arrives in this time.
+ */
+const SOLE_AFTER_MS = 3_000;
 
 /** The history of other nodes' ServiceL2Statuses for a Service that this node leads. */
 interface OtherLeaderObjects {
@@ -76,8 +82,18 @@ export class LeaderStatuses {
   readonly #confirmed = new Set<string>();
   /** The ServiceL2Statuses of all nodes. */
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
+  /** The Services that another node has led beside this one, each with its next check. */
+  readonly #contested = new Map<string, Timer>();
+  readonly #onSoleLeader: (service: string) => void;
 
-  constructor(node: string, statuses: StatusObjects, clock: Clock) {
+  /** @param onSoleLeader called when a second leader has gone, and this node still leads */
+  constructor(
+    node: string,
+    statuses: StatusObjects,
+    clock: Clock,
+    onSoleLeader: (service: string) => void,
+  ) {
+    this.#onSoleLeader = onSoleLeader;
     this.#clock = clock;
     this.#node = node;
     this.#statuses = statuses;
@@ -97,6 +113,8 @@ export class LeaderStatuses {
     );
     if (wasConfirmed === this.#confirmed.has(service)) return;
     this.#otherLeaders.delete(service);
+    this.#contested.get(service)?.cancel();
+    this.#contested.delete(service);
     for (const { metadata } of this.#found.objectsOf(service)) {
       if (metadata.name === own) continue;
       if (wasConfirmed) this.#statuses.cancelCorrection(metadata.name);
@@ -139,7 +157,11 @@ export class LeaderStatuses {
     if (service === undefined) return;
     const { name } = change.object.metadata;
     const own = objectName("l2", this.#node, service);
-    if (name === own || change.kind === "updated" || !this.#confirmed.has(service)) return;
+    if (change.kind === "updated" || !this.#confirmed.has(service)) return;
+    // A second leader creates its own object, and deletes this node's.
+    const showsSecondLeader = change.kind === (name === own ? "deleted" : "added");
+    if (showsSecondLeader || this.#contested.has(service)) this.#awaitSoleLeader(service, own);
+    if (name === own) return;
     const now = this.#clock.now();
     const others = this.#otherLeaders.get(service) ?? { count: 0, changedAt: now };
     this.#otherLeaders.set(service, others);
@@ -151,6 +173,17 @@ export class LeaderStatuses {
       this.#statuses.correct(name, DELETE_AFTER_MS[step] ?? 0);
     }
     others.changedAt = now;
+  }
+
+  #awaitSoleLeader(service: string, own: string): void {
+    this.#contested.get(service)?.cancel();
+    const timer = this.#clock.after(SOLE_AFTER_MS, () => {
+      const names = this.#found.objectsOf(service).map(({ metadata }) => metadata.name);
+      if (names.length !== 1 || names[0] !== own) return;
+      this.#contested.delete(service);
+      this.#onSoleLeader(service);
+    });
+    this.#contested.set(service, timer);
   }
 }
 
