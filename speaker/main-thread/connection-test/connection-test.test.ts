@@ -6,7 +6,8 @@ import { subnetOf } from "../../layer2/neighbor-frames.ts";
 import { encodeLeaderToken } from "../../layer2/probe-token.ts";
 import { answerArp } from "../../layer2/responder.ts";
 import { macAddressToBytes, parseMacAddress } from "../../wire/mac-address.ts";
-import { ConnectionTest } from "./connection-test.ts";
+import { ConnectionTest, type TestOutcome } from "./connection-test.ts";
+import { combinePorts, type PortOutcome } from "./service-outcome.ts";
 
 const LEADER = "02:00:00:00:00:01";
 const ROUTER = "02:00:00:00:00:fe";
@@ -26,6 +27,8 @@ interface Host {
   readonly loses?: number;
   /** If the host is a Herald leader: the MAC address with which it identifies itself in replies. */
   readonly identity?: string;
+  /** The host is the default gateway, and also answers for the target, or for every address. */
+  readonly proxies?: "target" | "all";
 }
 
 const IPV4 = {
@@ -52,8 +55,9 @@ function run(
   { target, own, ipHeader, source, unreachable }: typeof IPV4 | typeof IPV6 = IPV4,
   router?: string,
   attempts = 32,
-): { readonly result: unknown; readonly ms: number; readonly resets: number } {
+): { readonly result: TestOutcome; readonly ms: number; readonly resets: number } {
   const isIpv6 = target.includes(":");
+  const gateway = isIpv6 ? "2001:db8::1" : "10.0.0.1";
   const via = {
     own: parseIpAddress(own),
     mac: TESTER,
@@ -65,6 +69,7 @@ function run(
       port: 80,
       router: router === undefined || router === "none" ? router : parseIpAddress(router),
       leader: LEADER,
+      gateways: () => [parseIpAddress(gateway)],
       attempts,
     },
     via,
@@ -75,13 +80,14 @@ function run(
   const tcp = 14 + ipHeader;
   let resets = 0;
   const deliver = (frame: Uint8Array, now: number): void => {
-    for (const { mac, says, loses = 0, identity } of hosts) {
+    for (const { mac, says, loses = 0, identity, proxies } of hosts) {
       const own = parseMacAddress(mac);
+      const addresses = [mac === ROUTER ? router : target, proxies && gateway];
       const isQuestion = frame[13] === 0x06 || frame[20] === 58;
       if (isQuestion) {
         const reply = (isIpv6 ? answerSolicitation : answerArp)(frame, {
           mac: own,
-          macFor: (address) => (address === (mac === ROUTER ? router : target) ? own : undefined),
+          macFor: (address) => (proxies === "all" || addresses.includes(address) ? own : undefined),
           tokenFor: (address, probe) =>
             identity === undefined || address !== target
               ? undefined
@@ -205,6 +211,29 @@ describe.each([
       ],
       { result: "OtherHost", mac: OTHER_HOST },
     ],
+    [
+      "only the gateway of a private VLAN answers",
+      [{ mac: OTHER_HOST, says: SYN_ACK, proxies: "target" }],
+      { result: "Connected" },
+    ],
+    [
+      "only a gateway that answers for every address does",
+      [{ mac: OTHER_HOST, says: SYN_ACK, proxies: "all" }],
+      { result: "Connected" },
+    ],
+    [
+      "only the gateway answers, and forwards nothing",
+      [{ mac: OTHER_HOST, proxies: "target" }],
+      { result: "OtherHost" },
+    ],
+    [
+      "the gateway answers beside the leader",
+      [
+        { mac: LEADER, says: SYN_ACK },
+        { mac: OTHER_HOST, says: SYN_ACK, proxies: "target" },
+      ],
+      { result: "OtherHost" },
+    ],
     ["no machine answers", [], { result: "NoHost" }],
   ])("%s", (_name, hosts, expected) => {
     expect(run(hosts, network).result).toMatchObject(expected);
@@ -237,5 +266,20 @@ describe("a connection test", () => {
       result: "OtherNetwork",
     });
     expect(run([], IPV4, "none").result).toMatchObject({ result: "OtherNetwork" });
+  });
+});
+
+test("a refusal through the gateway is a closed port only if another port works", () => {
+  const portWith = (port: number, says: number): PortOutcome => ({
+    ...run([{ mac: OTHER_HOST, says, proxies: "target" }]).result,
+    port,
+  });
+  const [closed, open] = [portWith(80, RST), portWith(443, SYN_ACK)];
+  expect(combinePorts([closed, open], 2)).toMatchObject({ result: "Connected", closedPorts: [80] });
+  expect(combinePorts([closed], 1)).toEqual({
+    result: "OtherHost",
+    mac: OTHER_HOST,
+    ports: [80],
+    connections: { attempts: 32, connected: 0, refused: 32 },
   });
 });

@@ -55,6 +55,11 @@ export interface TestedAddress {
    * it returns the token (a nonce) of the request, as only a Herald leader does.
    */
   readonly leader: string | undefined;
+  /**
+   * Returns the default gateways on the testing interface. Reading them is slow, so it's called
+   * only if another host than the leader answers for the target.
+   */
+  readonly gateways: () => readonly IpAddress[];
   /** How many connections to try, at most `MAX_ATTEMPTS`. */
   readonly attempts: number;
 }
@@ -102,6 +107,8 @@ export interface TestOutcome {
   readonly connections?: ConnectionCounts;
   /** The testing node isn't in the address's subnet, so a firewall can be in the test's path. */
   readonly isFromOtherSubnet?: true;
+  /** With `OtherHost`: only the default gateway has answered, and the connections were refused. */
+  readonly isRefusedViaGateway?: true;
 }
 
 /** An input of a running test: an Ethernet frame has arrived, or time has passed. */
@@ -194,6 +201,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   readonly #hosts = new Map<MacAddress, Host>();
   /** Routers that answer for every address (proxy ARP). */
   readonly #proxies = new Set<MacAddress>();
+  /** The default gateways that the test has asked for, each with its MAC address once it's known. */
+  #gateways: Map<string, MacAddress | undefined> | undefined;
   readonly #token: Uint8Array;
   /**
    * The leader behind each MAC address that replied, named by the identity in its token. One leader
@@ -263,10 +272,27 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   #resolve(): Uint8Array[] {
     this.#requests += 1;
     const { target, router } = this.#address;
-    const { mac, subnets } = this.#via;
     const wanted = [target];
     if (typeof router === "object") wanted.push(router);
     if (target.family === "IPv4") wanted.push(parseIpAddress(CONTROL_ADDRESS));
+    return this.#requestsFor(wanted);
+  }
+
+  /** Encodes the requests for the default gateways, once a host may be one of them. */
+  #resolveGateways(): Uint8Array[] {
+    const { target, router, gateways } = this.#address;
+    if (router !== undefined || this.#gateways !== undefined) return [];
+    if (this.#hosts.keys().every((mac) => this.#isLeader(mac))) return [];
+    // A gateway that has the target as its own address is in conflict with the Service.
+    const wanted = gateways()
+      .filter(({ value }) => value !== target.value)
+      .slice(0, MAX_HOSTS);
+    this.#gateways = new Map(wanted.map((address) => [formatIpAddress(address), undefined]));
+    return this.#requestsFor(wanted);
+  }
+
+  #requestsFor(wanted: readonly IpAddress[]): Uint8Array[] {
+    const { mac, subnets } = this.#via;
     const token = this.#token;
     return wanted.flatMap(
       (address) =>
@@ -297,7 +323,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const attempt = answer === undefined ? undefined : this.#attempts.get(answer.sourcePort);
     if (answer === undefined || sent === undefined || attempt === undefined) {
       this.#readNeighborReply(bytes);
-      return [];
+      return this.#resolveGateways();
     }
     const { host, connection } = sent;
     if (connection.answer !== undefined) return [];
@@ -315,6 +341,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (found === undefined || found.ethernetDestination !== this.#via.mac) return;
     const address = formatIpAddress(found.target);
     if (address === CONTROL_ADDRESS) this.#proxies.add(found.mac);
+    if (this.#gateways?.has(address) === true) this.#gateways.set(address, found.mac);
     if (address === formatIpAddress(target)) this.#noteLeader(found);
     if (router === "none" || address !== formatIpAddress(router ?? target)) return;
     if (this.#hosts.has(found.mac) || this.#hosts.size >= MAX_HOSTS) return;
@@ -338,7 +365,24 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     return mac === this.#address.leader || (hasOneLeader && this.#leaders.has(mac));
   }
 
+  /**
+   * The outcome in a private VLAN, where hosts reach each other only through their gateway, which
+   * answers ARP for them (RFC 3069). Undefined if another host has answered, or if the connections
+   * don't show that the gateway forwards them.
+   */
+  #outcomeViaGateway(): TestOutcome | undefined {
+    const gateways = new Set(this.#gateways?.values());
+    const hosts = [...this.#hosts.values()];
+    if (hosts[0] === undefined || !hosts.every(({ mac }) => gateways.has(mac))) return undefined;
+    const outcome = this.#outcomeOf(hosts[0]);
+    if (outcome.connections?.connected !== 0) return outcome;
+    if (outcome.result !== "Refused" || this.#address.leader === undefined) return undefined;
+    return { ...outcome, result: "OtherHost", mac: hosts[0].mac, isRefusedViaGateway: true };
+  }
+
   #conclude(): TestOutcome {
+    const viaGateway = this.#outcomeViaGateway();
+    if (viaGateway !== undefined) return viaGateway;
     const { leader, router } = this.#address;
     const isDirect = router === undefined;
     const hosts = [...this.#hosts.values()].filter(

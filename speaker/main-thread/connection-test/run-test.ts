@@ -61,7 +61,7 @@ interface Route {
  * @throws SysError
  */
 export async function runTest(
-  { target, ...address }: Omit<TestedAddress, "router">,
+  { target, ...address }: Omit<TestedAddress, "router" | "gateways">,
   interfaces: readonly NetworkInterface[],
   system: TestSystem,
 ): Promise<TestOutcome | undefined> {
@@ -69,8 +69,13 @@ export async function runTest(
   const route = routeTo(target, interfacesOf(interfaces, target.family), system);
   if (route === undefined) return undefined;
   const { via, router } = route;
+  const gateways = (): IpAddress[] =>
+    system
+      .defaultGateways(target.family)
+      .filter(({ interfaceName }) => interfaceName === via.name)
+      .map((gateway) => parseIpAddress(gateway.address));
   const test = new ConnectionTest(
-    { ...address, target, router },
+    { ...address, target, router, gateways },
     { ...via, own: ownAddressFor(via.subnets, target) ?? via.own },
     random,
   );
@@ -99,6 +104,11 @@ export async function runTest(
   } finally {
     for (const socket of sockets) socket.close();
   }
+}
+
+/** Whether this node has an address from which it can test the target. */
+export function canTest(target: IpAddress, interfaces: readonly NetworkInterface[]): boolean {
+  return interfacesOf(interfaces, target.family).length > 0;
 }
 
 /** How a client on this node would reach the target. Undefined if there is no interface. */

@@ -106,3 +106,19 @@ test("the status stops saying that only one SYN was sent", async () => {
     test: { result: "Refused", connections: { attempts: 2 } },
   });
 });
+
+test("an address whose family the tester lacks counts as untested, and hides no failure", async () => {
+  const fixture = new TesterFixture(["fd00::80", "10.0.0.80"]);
+  fixture.ports = new Map([
+    [80, "open"],
+    [81, "open"],
+  ]);
+  await fixture.pass(10_000);
+  expect(statusOf(fixture)).toMatchObject({
+    test: { result: "OtherNetwork", address: "fd00::80" },
+  });
+  expect(await synsPerRun(fixture, 600_000)).toBe(8);
+  fixture.ports.set(81, "filtered");
+  await fixture.pass(600_000);
+  expect(fixture.result).toBe("Silence");
+});

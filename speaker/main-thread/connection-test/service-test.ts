@@ -6,7 +6,7 @@ import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { sleep } from "../../../lib/runtime/clock.ts";
 import { MAX_ATTEMPTS, type TestOutcome } from "./connection-test.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
-import { runTest } from "./run-test.ts";
+import { canTest, runTest } from "./run-test.ts";
 import type { PortOutcome, ServiceOutcome } from "./service-outcome.ts";
 import {
   combineAddresses,
@@ -72,7 +72,12 @@ export async function testService(test: ServiceTest): Promise<ServiceOutcome | u
     outcomes.push({ ...outcome, port });
     if (isResultFinal(outcomes)) break;
   }
-  return combinePorts(outcomes, tcpPorts.length);
+  const outcome = combinePorts(outcomes, tcpPorts.length);
+  if (outcome?.result !== "Connected") return outcome;
+  // A success in one IP family says nothing about an address that this node had to skip.
+  const { addresses = [] } = test.table.announcementOf(test.service) ?? {};
+  const address = addresses.find((each) => !canTest(parseIpAddress(each), test.cluster.interfaces));
+  return address === undefined ? outcome : { ...outcome, result: "OtherNetwork", address };
 }
 
 /** Tests a port. One that failed entirely gets a whole test only after a short retest differs. */
@@ -143,6 +148,8 @@ function isFromPod({ result }: TestOutcome): boolean {
 /** The port's result in the leader's status. A port that the status doesn't name should work. */
 function expectedResult({ test }: LeaderStatus, port: number): string | undefined {
   if (test?.closedPorts?.includes(port) === true) return "Refused";
+  const hasWorked = test?.result === "OtherNetwork" && (test.connections?.connected ?? 0) > 0;
+  if (hasWorked) return "Connected";
   return test?.ports?.includes(port) === true ? test.result : "Connected";
 }
 
