@@ -8,7 +8,6 @@ import {
   endpoints,
   speakerStatus,
   l2Status,
-  node,
   pod,
   resource,
   service,
@@ -16,113 +15,22 @@ import {
   bgpStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
-import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
-import { Informer } from "../../lib/kube/informer.ts";
 import {
   bgpAdvertisements,
   bgpSessionStates,
   endpointSlices,
-  ipAddressPools,
   l2Advertisements,
-  nodes,
   pods,
-  type Service,
   serviceBgpStatuses,
   serviceL2Statuses,
   services,
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
-import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger as log } from "../../lib/runtime/log-fake.ts";
-import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 import type { SpeakerStatus } from "../../lib/status/speaker-status.ts";
 import { BACKLOG_MS, TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";
-import { AnnouncedReporter, MAX_DELAY_MS } from "./announced-reporter.ts";
-import { RefusalReporter } from "./refusal-reporter.ts";
-
-const namespace = "metallb-system";
-const WEB = { namespace: "default", name: "web" };
-
-/** The Service default/web in a cluster of three nodes, and a reporter that is running. */
-class ReporterFixture {
-  readonly client = new FakeKubeClient();
-  readonly clock = new FakeClock();
-  isBusy = false;
-  refused: string[] = [];
-  /** Type, reason and message of each event. */
-  readonly events: string[] = [];
-  /** The informers of the controller. */
-  readonly #shared: readonly Pick<Informer<Service>, "start" | "stop">[];
-  readonly #reporter: AnnouncedReporter;
-
-  constructor(lbClass?: string) {
-    const { client, clock } = this;
-    const common = { client, clock, log, random: seededRandom(1) };
-    const shared = {
-      services: new Informer({ ...common, type: services }),
-      nodes: new Informer({ ...common, type: nodes }),
-      pools: new Informer({ ...common, namespace, type: ipAddressPools }),
-      speakerStatuses: new Informer({ ...common, namespace, type: speakerStatuses }),
-    };
-    this.#shared = Object.values(shared);
-    this.#reporter = new AnnouncedReporter({
-      ...common,
-      ...shared,
-      namespace,
-      lbClass,
-      recorder: {
-        event: (_service, { type, reason, message }) => {
-          this.events.push(`${type} ${reason}: ${message}`);
-        },
-      },
-      refusals: new RefusalReporter({
-        clock,
-        services: shared.services,
-        recorder: { event: () => {} },
-        onChange: (refused) => (this.refused = refused.map((each) => each.service)),
-      }),
-      isBusy: () => this.isBusy,
-    });
-    for (const name of ["node1", "node2", "node3"]) {
-      client.put(nodes, node(name));
-      client.put(pods, pod("speaker", name));
-    }
-    client.put(ipAddressPools, resource("pool", { addresses: ["10.0.0.0/24"] }));
-    client.put(l2Advertisements, resource("layer2", { ipAddressPools: ["pool"] }));
-    client.put(services, service("web", "10.0.0.1"));
-    client.put(endpointSlices, endpoints("web", "node1"));
-  }
-
-  async start(): Promise<void> {
-    for (const informer of this.#shared) informer.start();
-    void this.#reporter.start();
-    await this.pass(100);
-  }
-
-  async stop(): Promise<void> {
-    this.isBusy = false;
-    const stopped = Promise.all([...this.#shared, this.#reporter].map((each) => each.stop()));
-    await this.pass(2_000);
-    await stopped;
-  }
-
-  async pass(ms: number): Promise<void> {
-    for (let step = 0; step < 10; step += 1) await this.clock.advance(ms / 10);
-  }
-
-  /** "status reason: message" of the condition. */
-  get condition(): string | undefined {
-    const found = this.client
-      .peek(services, WEB)
-      ?.status?.conditions?.find(({ type }) => type === ANNOUNCED);
-    return found === undefined ? undefined : `${found.status} ${found.reason}: ${found.message}`;
-  }
-
-  get patches(): number {
-    return this.client.calls.filter(({ verb }) => verb === "patch").length;
-  }
-}
+import { MAX_DELAY_MS } from "./announced-reporter.ts";
+import { namespace, ReporterFixture, WEB } from "./reporter-fake.ts";
 
 let fixture = new ReporterFixture();
 const begin = async (
@@ -545,4 +453,50 @@ test("reports a refused condition until the Service no longer needs it", async (
   fixture.client.put(services, { metadata: WEB, spec: { type: "ClusterIP" } });
   await fixture.pass(10);
   expect(fixture.refused).toEqual([]);
+});
+
+test.each([
+  [{ running: {} }, true, /^True Announced: node1 announces/],
+  [{ running: {} }, false, /^False NoSpeaker/],
+  [{ waiting: { reason: "CrashLoopBackOff" } }, true, /^False NoSpeaker/],
+])("judges the only speaker, unready and %j, with a session: %s", async (state, waits, text) => {
+  await begin(({ client }) => {
+    for (const name of ["speaker-node2", "speaker-node3"]) client.remove(pods, { namespace, name });
+    const conditions = [{ type: "Ready", status: "False" }];
+    const status = {
+      phase: "Running",
+      conditions,
+      containerStatuses: [{ name: "speaker", state }],
+    };
+    client.put(pods, { ...pod("speaker", "node1"), status });
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    if (waits) client.put(bgpSessionStates, session("node1", "Connect"));
+  });
+  await fixture.pass(2 * TRANSIENT_MS);
+  expect(fixture.condition).toMatch(text);
+});
+
+test("names a misspelled peer, without reading the BGPPeers", async () => {
+  await begin(({ client }) => {
+    client.remove(l2Advertisements, { namespace, name: "layer2" });
+    client.put(bgpAdvertisements, resource("bgp", { peers: ["ruoter"] }));
+    client.put(bgpSessionStates, session("node1", "Established"));
+  });
+  await fixture.pass(TRANSIENT_MS);
+  expect(fixture.condition).toMatch(/^Unknown NoBgpSession: .* advertised only to "ruoter"/);
+  expect(fixture.client.calls.map(({ plural }) => plural)).not.toContain("bgppeers");
+});
+
+test("corrects a condition at once if the address changed during its write", async () => {
+  const { client } = await begin(({ client: fresh }) => {
+    fresh.put(serviceL2Statuses, l2Status("web", "node1"));
+  });
+  const patch = client.patch.bind(client);
+  client.patch = (...request) => {
+    client.patch = patch;
+    client.put(services, service("web", "10.0.0.2"));
+    return patch(...request);
+  };
+  await fixture.pass(SETTLE_MS);
+  expect(fixture.condition).toMatch(/^True Reachable: node1 announces 10.0.0.2 /);
 });

@@ -31,6 +31,17 @@ const NOT_ANNOUNCED_YET: NewCondition = {
 };
 
 /**
+ * Replaces the condition metallb.io/Announced in the patch that takes an address from the Service,
+ * because the former value is about that address.
+ */
+const ADDRESSES_CHANGED: NewCondition = {
+  type: ANNOUNCED,
+  status: "Unknown",
+  reason: "NotAnnouncedYet",
+  message: "The Service's addresses have changed, and Herald hasn't checked them yet.",
+};
+
+/**
  * A JSON merge patch for services/status. With a resourceVersion, it applies only to that version
  * of the Service.
  */
@@ -163,8 +174,15 @@ function conditionsPatch(
     statusAddresses(service).length === 0 &&
     conditionOf(current, ANNOUNCED) === undefined;
   if (isNew) return withCondition(next, NOT_ANNOUNCED_YET, now);
-  if (next === current) return undefined;
-  return withAnnouncedTime(next, { isNew: wasNeverAnnounced(current), now });
+  const wasNew = wasNeverAnnounced(current);
+  const losesAddress = statusAddresses(service).some(
+    (each) => !includesAddress(desired.addresses, each),
+  );
+  const isOutdated = losesAddress && conditionOf(current, ANNOUNCED) !== undefined;
+  const replacement = wasNew ? NOT_ANNOUNCED_YET : ADDRESSES_CHANGED;
+  const updated = isOutdated ? withCondition(next, replacement, now) : next;
+  if (updated === current) return undefined;
+  return withAnnouncedTime(updated, { isNew: wasNew, now });
 }
 
 /**

@@ -56,7 +56,8 @@ export interface CachedPod extends CachedObject {
   spec?: Pick<Spec<Pod>, "nodeName" | "hostNetwork"> & {
     containers?: Pick<Container, (typeof CONTAINER_FIELDS)[number]>[];
   };
-  status?: Pick<Status<Pod>, (typeof POD_STATUS_FIELDS)[number]> & Pick<Status<Node>, "conditions">;
+  status?: Pick<Status<Pod>, (typeof POD_STATUS_FIELDS)[number] | "containerStatuses"> &
+    Pick<Status<Node>, "conditions">;
 }
 
 /** An EndpointSlice in an informer's cache. */
@@ -157,9 +158,21 @@ function stripPod(object: KubeObject): object {
     kept.status = {
       ...defined(status, POD_STATUS_FIELDS),
       ...conditionsOf(status, ["Ready"]),
+      ...runningContainersOf(status),
     };
   }
   return kept;
+}
+
+/** The running containers of a pod that isn't ready. They tell a start from a crash loop. */
+function runningContainersOf({
+  conditions,
+  containerStatuses = [],
+}: Status<Pod>): Pick<Status<Pod>, "containerStatuses"> {
+  const isUnready = conditions?.some(({ type, status }) => type === "Ready" && status !== "True");
+  const running = containerStatuses.filter(({ state }) => state?.running !== undefined);
+  if (isUnready !== true || running.length === 0) return {};
+  return { containerStatuses: running.map(({ name = "" }) => ({ name, state: { running: {} } })) };
 }
 
 function stripNode(object: KubeObject): object {

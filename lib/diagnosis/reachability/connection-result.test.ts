@@ -12,9 +12,7 @@ describe("a Service with session affinity", () => {
     ["Connected", { ports: [80, 443] }, limit],
     ["Connected", { closedPorts: [443] }, limit],
     ["Connected", { skippedPorts: 1 }, limit],
-    ["Refused", {}, ""],
-    ["NotForwarded", {}, ""],
-    ["Silence", {}, ""],
+    ["NoHost", {}, ""],
     ["OtherNetwork", {}, ""],
   ])("with %s and %j differs only by %j, also if it's stripped", (result, rest, added) => {
     const object = l2Status("web", "node1", "FirstInRank", result);
@@ -24,6 +22,20 @@ describe("a Service with session affinity", () => {
       return explainCluster(snapshotWith({ services: [web], l2Statuses: [object] })).services[0];
     });
     expect(sticky).toEqual({ ...plain, summary: `${plain?.summary}${added}` });
+  });
+
+  test.each([
+    ["Refused", "unreachable"],
+    ["NotForwarded", "unreachable"],
+    ["Partial", "degraded"],
+  ])("with %s is uncertain, and %s only if clients have one pod", (result, certain) => {
+    const stateWith = (spec: object): unknown => {
+      const services = [service("web", "10.0.0.1", { sessionAffinity: "ClientIP", ...spec })];
+      const l2Statuses = [l2Status("web", "node1", "FirstInRank", result)];
+      return explainCluster(snapshotWith({ services, l2Statuses })).services[0]?.state;
+    };
+    expect(stateWith({})).toBe("uncertain");
+    expect(stateWith({ externalTrafficPolicy: "Local" })).toBe(certain);
   });
 });
 
@@ -63,4 +75,12 @@ describe("a test with one SYN", () => {
     expect(reportOf("Refused", [two], { externalTrafficPolicy: "Local" })).toEqual(down);
     expect(reportOf("Refused", [two], {}, { ...one, attempts: 2, refused: 2 })).toEqual(down);
   });
+});
+
+test("a failed test of a former address is ignored", () => {
+  const object = l2Status("web", "node1", "FirstInRank", "Silence");
+  Object(object.status).test.address = "10.0.0.9";
+  const [web] = explainCluster(snapshotWith({ l2Statuses: [object] })).services;
+  expect(web?.state).toBe("untested");
+  expect(web?.summary).not.toContain("10.0.0.9");
 });

@@ -131,12 +131,12 @@ export function viewOf(
     nodes.map(({ labels }) => labels),
     previous?.cluster.parts.bgp,
   );
-  const leaders = leaderStatusesOf(snapshot, { speakers, notReady });
   const sessions = snapshot.bgpSessions
     .map(sessionStatus)
     .map((session) =>
       isDown(session.node, { speakers, notReady }) ? { ...session, ...UNKNOWN_SESSION } : session,
     );
+  const leaders = leaderStatusesOf(snapshot, { speakers, notReady, sessions });
   const cluster = new ClusterInfo({
     namespace: snapshot.namespace,
     nodes,
@@ -199,7 +199,7 @@ function livenessOf(
  */
 function leaderStatusesOf(
   { l2Statuses, speakerStatuses, services, pods }: Snapshot,
-  nodes: Pick<ClusterParts, "speakers" | "notReady">,
+  nodes: Pick<ClusterParts, "speakers" | "notReady" | "sessions">,
 ): ReadonlyMap<string, LeaderStatus> {
   const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
   const countUnreachableReports = unreachableReportCounterOf(speakerStatuses, nodes.speakers.ready);

@@ -1,0 +1,118 @@
+/** Finds the addresses of a Service that a node can't announce with its interfaces. */
+import type { L2Advertisement } from "../../config/config.ts";
+import { matchesAny } from "../../config/label-selector.ts";
+import { isIpv6, rangeContains, tryParseIpAddress } from "../../net/ip-address.ts";
+import type { ServiceInfo } from "../../placement/eligibility.ts";
+import { advertisementsFor } from "../../placement/service-pool.ts";
+import { shell } from "../../shell-command.ts";
+import { subnetsOf } from "../../status/reported-subnets.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { listOf } from "../wording.ts";
+import { type Unreachable, unreachable } from "./result.ts";
+import { poolOfService } from "./service-state.ts";
+
+/** An address that the leader of its Service doesn't announce in the Service's network. */
+export interface MissingAddress {
+  readonly address: string;
+  readonly fault: Unreachable;
+}
+
+/**
+ * Explains that no node has a usable interface for an address. Undefined unless a speaker reports
+ * that.
+ */
+export function explainInterfaces(
+  info: ServiceInfo,
+  cluster: ClusterInfo,
+): Unreachable | undefined {
+  for (const address of info.ingress.filter((each) => each !== undefined)) {
+    const node = cluster.reports.withoutInterface.get(address);
+    if (node !== undefined) return explainNoInterface({ node, address }, info, cluster);
+  }
+  return undefined;
+}
+
+/** Finds an address that the leader can't announce, although it announces the other one. */
+export function missingAddressOf(
+  node: string,
+  info: ServiceInfo,
+  cluster: ClusterInfo,
+): MissingAddress | undefined {
+  const { addressesWithoutInterface = [] } = cluster.reports.byNode.get(node) ?? {};
+  const address = addressesWithoutInterface.find((each) => info.ingress.includes(each));
+  if (address === undefined) return addressWithoutIpv6(node, info, cluster);
+  return { address, fault: explainNoInterface({ node, address }, info, cluster) };
+}
+
+/**
+ * Finds an IPv6 address whose family is off in the network of the Service's IPv4 address. The
+ * speaker then announces it on whatever interface has IPv6, such as a bridge of pods. If one of
+ * those has a routable IPv6 address, or the user names it, it may be the right one.
+ */
+function addressWithoutIpv6(
+  node: string,
+  info: ServiceInfo,
+  cluster: ClusterInfo,
+): MissingAddress | undefined {
+  const addresses = info.ingress.filter((each) => each !== undefined);
+  const address = addresses.find(isIpv6);
+  if (address === undefined) return undefined;
+  const ipv4 = tryParseIpAddress(addresses.find((each) => !isIpv6(each)) ?? "");
+  if (ipv4 === undefined) return undefined;
+
+  const { interfaces = [] } = cluster.reports.byNode.get(node) ?? {};
+  const onLink = interfaces.filter((each) =>
+    subnetsOf(each).some((subnet) => rangeContains(subnet, ipv4)),
+  );
+  if (onLink.length === 0 || onLink.some(({ hasIpv6 }) => hasIpv6)) return undefined;
+  const isRoutable = interfaces.flatMap(subnetsOf).some(({ family }) => family === "IPv6");
+  if (isRoutable || limitingAdvertisements(node, info, cluster).length > 0) return undefined;
+  const names = listOf(onLink.map(({ name }) => name));
+  const fault = unreachable(
+    "NoUsableInterface",
+    `${node} can't announce ${address} on ${names}, because IPv6 is off there.`,
+    "Turn IPv6 on for that interface, or remove IPv6 from the ipFamilies of the Service.",
+  );
+  return { address, fault };
+}
+
+function explainNoInterface(
+  { node, address }: { readonly node: string; readonly address: string },
+  info: ServiceInfo,
+  cluster: ClusterInfo,
+): Unreachable {
+  const ipv6 = isIpv6(address)
+    ? " To announce an IPv6 address, an interface needs one of its own."
+    : "";
+  const check = `is up, uses ARP, isn't part of a bond or a bridge, and isn't excluded.${ipv6}`;
+  const advertisements = limitingAdvertisements(node, info, cluster);
+  if (advertisements[0] === undefined) {
+    const message = `${node} has no interface that can announce ${address}.`;
+    return unreachable("NoUsableInterface", message, `Check that its interface ${check}`);
+  }
+  const names = listOf([...new Set(advertisements.flatMap(({ interfaces }) => interfaces))]);
+  return unreachable(
+    "NoUsableInterface",
+    `${node} should announce ${address}, but can use none of the interfaces in the ` +
+      `L2Advertisement: ${names}.`,
+    `Correct the interfaces, or check that one of them ${check}`,
+    shell`kubectl edit l2advertisements.metallb.io ${advertisements[0].name}
+      --namespace ${cluster.parts.namespace}`,
+  );
+}
+
+/** The Service's L2Advertisements for the node. Empty if one of them allows all interfaces. */
+function limitingAdvertisements(
+  node: string,
+  info: ServiceInfo,
+  cluster: ClusterInfo,
+): readonly L2Advertisement[] {
+  const { nodes, config } = cluster.parts;
+  const pool = poolOfService(info, cluster);
+  const labels = nodes.find(({ name }) => name === node)?.labels;
+  if (pool === undefined || labels === undefined) return [];
+  const own = advertisementsFor(info, pool, config.l2Advertisements).filter(({ nodeSelectors }) =>
+    matchesAny(nodeSelectors, labels),
+  );
+  return own.every(({ interfaces }) => interfaces.length > 0) ? own : [];
+}
