@@ -1,7 +1,8 @@
+/** Turns blocks into text for a terminal or a pipe. */
+
 import { styleText } from "node:util";
 import stringWidth from "string-width";
 import wrapAnsi from "wrap-ansi";
-/** Turns blocks into text for a terminal or a pipe. */
 import { shorten } from "../../lib/shorten.ts";
 import type { Block, Table, Text, Tone } from "./blocks.ts";
 

@@ -1,3 +1,5 @@
+/** Tells the user why the API server refuses to update the status of a Service. */
+
 import { isConflict, KubeError } from "../../lib/kube/client.ts";
 import {
   type EventRecorder,
@@ -8,7 +10,6 @@ import type { Informer } from "../../lib/kube/informer.ts";
 import { keyOf, type Service, services } from "../../lib/kube/objects.ts";
 import type { CachedService } from "../../lib/kube/strip.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
-/** Tells the user why the API server refuses to update the status of a Service. */
 import { shorten } from "../../lib/shorten.ts";
 import { warningOf } from "../../lib/status/network-faults.ts";
 import {

@@ -1,6 +1,7 @@
+/** Decodes and encodes AdmissionReview (admission.k8s.io/v1). Pure. */
+
 import * as v from "valibot";
 import type { CustomResource } from "../../lib/kube/objects.ts";
-/** Decodes and encodes AdmissionReview (admission.k8s.io/v1). Pure. */
 import { shorten } from "../../lib/shorten.ts";
 
 /** A malformed AdmissionReview. The message says which field is wrong. */

@@ -1,10 +1,11 @@
-import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../config/service-conditions.ts";
-import type { Condition } from "../kube/objects.ts";
-import { isSameExcept } from "../same-fields.ts";
 /**
  * Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md
  * lists all reasons.
  */
+
+import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../config/service-conditions.ts";
+import type { Condition } from "../kube/objects.ts";
+import { isSameExcept } from "../same-fields.ts";
 import { shorten } from "../shorten.ts";
 
 /** A condition without its `lastTransitionTime`. */

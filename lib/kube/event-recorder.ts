@@ -1,11 +1,12 @@
-import { dropOldest } from "../drop-oldest.ts";
-import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
-import type { Logger } from "../runtime/log.ts";
-import type { Random } from "../runtime/random.ts";
 /**
  * Writes Kubernetes events in the background. `kubectl describe` shows them, but nothing may wait
  * for them: the queue is bounded, and events are written one at a time.
  */
+
+import { dropOldest } from "../drop-oldest.ts";
+import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
+import type { Logger } from "../runtime/log.ts";
+import type { Random } from "../runtime/random.ts";
 import { shorten } from "../shorten.ts";
 import { RetryBackoff } from "./backoff.ts";
 import { isConflict, isNotFound, isOutage, isThrottled, type KubeClient } from "./client.ts";

@@ -1,7 +1,8 @@
+/** How well each node reaches a VIP's network, from the interfaces that its speaker reports. */
+
 import { type IpAddress, rangeContains } from "../../net/ip-address.ts";
 import type { Candidate } from "../../placement/eligibility.ts";
 import { INTERFACE_SCORES, matchInterfaces } from "../../placement/interface-match.ts";
-/** How well each node reaches a VIP's network, from the interfaces that its speaker reports. */
 import { subnetsOf } from "../../status/reported-subnets.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 

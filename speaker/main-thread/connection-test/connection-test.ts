@@ -201,7 +201,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   readonly #hosts = new Map<MacAddress, Host>();
   /** Routers that answer for every address (proxy ARP). */
   readonly #proxies = new Set<MacAddress>();
-  /** The default gateways that the test has asked for, each with its MAC address once it's known. */
+  /** The default gateways that the test has asked for, each with its MAC address if known. */
   #gateways: Map<string, MacAddress | undefined> | undefined;
   readonly #token: Uint8Array;
   /**

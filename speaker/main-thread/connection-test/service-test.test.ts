@@ -107,7 +107,7 @@ test("the status stops saying that only one SYN was sent", async () => {
   });
 });
 
-test("an address whose family the tester lacks counts as untested, and hides no failure", async () => {
+test("an address whose family the tester lacks is untested, and hides no failure", async () => {
   const fixture = new TesterFixture(["fd00::80", "10.0.0.80"]);
   fixture.ports = new Map([
     [80, "open"],

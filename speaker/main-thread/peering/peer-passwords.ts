@@ -1,3 +1,8 @@
+/**
+ * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
+ * so that the chart can limit the speakers to these Secrets.
+ */
+
 import {
   type BgpPassword,
   type BgpPeer,
@@ -7,10 +12,6 @@ import {
 import type { FieldError } from "../../../lib/config/config.ts";
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
-/**
- * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
- * so that the chart can limit the speakers to these Secrets.
- */
 import { isDnsName } from "../../../lib/net/dns-name.ts";
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { mistakeIn, quoteMistyped } from "../../../lib/typing-mistakes.ts";

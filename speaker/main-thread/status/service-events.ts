@@ -29,7 +29,8 @@ export class ServiceEvents {
    * one that had to wait for the API server is written only if `stillAnnounces`.
    */
   nodeAssigned(key: string, protocol: "layer2" | "bgp", stillAnnounces?: () => boolean): void {
-    const message = `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"`;
+    const node = JSON.stringify(this.#node);
+    const message = `announcing from node ${node} with protocol "${protocol}"`;
     this.#record(key, { type: "Normal", reason: "nodeAssigned", message }, stillAnnounces);
   }
 
