@@ -3,16 +3,19 @@ import { labFolder, readState } from "../../lab/cluster/state.ts";
 import { printFigure } from "../figure.ts";
 import { listOption } from "../options.ts";
 import { figureOf, type FigureKey, type Product, PRODUCTS } from "./figures.ts";
+import { Router } from "./router.ts";
 import { Testbed } from "./testbed.ts";
 import { Trial } from "./trial.ts";
 import {
   assignPlainly,
   createBasics,
-  createPool,
+  createPools,
   createServices,
   existingServices,
   type ServiceGroup,
+  LOCAL_SERVICES,
   NEW_SERVICES,
+  useBgp,
 } from "./workload.ts";
 
 /**
@@ -24,7 +27,7 @@ const PLAIN_SIZE = 1000;
 const sizes = (listOption("sizes") ?? [100, 1000, 5000]).map(Number).toSorted((a, b) => a - b);
 const only = listOption("only");
 const products = PRODUCTS.filter((product) => only?.includes(product.toLowerCase()) ?? true);
-const skipped = listOption("skip") ?? [];
+const runs = (step: string): boolean => listOption("skip")?.includes(step) !== true;
 
 const state = readState(labFolder(process.argv[2] ?? ""));
 if (state === undefined) throw new Error("Run bench/scaling/main.ts instead of this file");
@@ -32,7 +35,15 @@ const testbed = new Testbed(state);
 
 await testbed.start();
 await createBasics(testbed);
-await createPool(testbed, NEW_SERVICES);
+await createPools(testbed, NEW_SERVICES);
+if (runs("withdrawal")) {
+  await testbed.backUp("basics");
+  await testbed.restore("basics");
+  await createServices(testbed, LOCAL_SERVICES);
+  await testbed.backUp();
+  for (const product of products) await measureBgp(product, LOCAL_SERVICES);
+  await testbed.restore("basics");
+}
 for (const [index, size] of sizes.entries()) {
   const services = existingServices(size);
   console.log(`creating ${size} Services`);
@@ -41,23 +52,43 @@ for (const [index, size] of sizes.entries()) {
   if (index > 0) await testbed.restore();
   await createServices(testbed, services, sizes[index - 1]);
   await testbed.backUp();
-  for (const product of products) await measure(product, services);
-  if (size === PLAIN_SIZE) await measurePlainProgram(services);
+  if (runs("layer2")) for (const product of products) await measure(product, services);
+  if (runs("bgp")) for (const product of products) await measureBgp(product, services);
+  if (runs("costs") && size === PLAIN_SIZE) await measurePlainProgram(services);
 }
 
 async function measure(product: Product, services: ServiceGroup): Promise<void> {
-  const size = services.count;
+  const trial = await prepare(product, services);
+  await trial.start();
+  if (runs("costs")) await trial.measureCosts();
+  if (runs("costs") && runs("churn")) await trial.churn();
+  if (runs("power")) await trial.cutPower();
+  if (runs("costs") && runs("restart")) await trial.restartController();
+  if (runs("new") && services.count === sizes[0]) await trial.addServices();
+  await trial.stop();
+}
+
+async function measureBgp(product: Product, services: ServiceGroup): Promise<void> {
+  const trial = await prepare(product, services);
+  await useBgp(testbed);
+  await assignPlainly(testbed, services);
+  const router = await Router.start(testbed);
+  await trial.startWithBgp(router);
+  if (services === LOCAL_SERVICES) await trial.removePods(router);
+  await trial.stop();
+  await router.stop();
+}
+
+/** Resets the cluster to the backup, and adds the pools of the Services. */
+async function prepare(product: Product, services: ServiceGroup): Promise<Trial> {
   console.log(`starting ${product}`);
   await testbed.restore();
-  await createPool(testbed, services);
-  const trial = new Trial(testbed, product, services, (role, quantity, value) =>
-    report({ product, size, role, quantity }, value),
-  );
-  await trial.start();
-  if (!skipped.includes("churn")) await trial.churn();
-  if (!skipped.includes("restart")) await trial.restartController();
-  if (!skipped.includes("new") && size === sizes[0]) await trial.addServices();
-  await trial.stop();
+  await createPools(testbed, services);
+  return new Trial(testbed, product, services, (role, quantity, value) => {
+    // With these Services, the start only prepares the measurement.
+    if (services === LOCAL_SERVICES && quantity === "routed") return;
+    report({ product, size: services.count, role, quantity }, value);
+  });
 }
 
 async function measurePlainProgram(services: ServiceGroup): Promise<void> {

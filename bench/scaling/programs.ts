@@ -70,8 +70,9 @@ export class Program {
     this.#pid = pid;
   }
 
-  stop(): Promise<void> {
-    return this.#testbed.processes.stop(this.name, STOP_GRACE_MS);
+  /** Stops the process. Without a grace period, it's killed. */
+  stop(graceMs = STOP_GRACE_MS): Promise<void> {
+    return this.#testbed.processes.stop(this.name, graceMs);
   }
 
   /**

@@ -31,7 +31,6 @@ export class Testbed {
   readonly processes: ProcessTable;
   readonly audit: AuditLog;
   readonly #state: LabState;
-  readonly #backup: string;
   #api: Api | undefined;
 
   /** Takes a lab whose network exists already. This process must run on its control host. */
@@ -40,7 +39,6 @@ export class Testbed {
     this.processes = new ProcessTable(this.folder.path);
     this.audit = new AuditLog(this.folder.path);
     this.#state = { ...state, apiServerArgs: [NODE_PORTS, ...this.audit.apiServerArgs] };
-    this.#backup = join(this.folder.path, "etcd-backup");
   }
 
   /** The administrator's client. The audit log leaves out its requests. */
@@ -97,17 +95,17 @@ export class Testbed {
   }
 
   /** Saves all objects for `restore`. */
-  async backUp(): Promise<void> {
+  async backUp(name = "services"): Promise<void> {
     await this.#stopControlPlane();
-    rmSync(this.#backup, { recursive: true, force: true });
-    cpSync(this.folder.etcd, this.#backup, { recursive: true });
+    rmSync(this.#backup(name), { recursive: true, force: true });
+    cpSync(this.folder.etcd, this.#backup(name), { recursive: true });
   }
 
   /** Starts a new control plane with the objects of the backup. */
-  async restore(): Promise<void> {
+  async restore(name = "services"): Promise<void> {
     await this.#stopControlPlane();
     rmSync(this.folder.etcd, { recursive: true });
-    cpSync(this.#backup, this.folder.etcd, { recursive: true });
+    cpSync(this.#backup(name), this.folder.etcd, { recursive: true });
     this.audit.clear();
     startEtcd(this.folder, this.#state, this.processes);
     await startApiServer(this.folder, this.#state, this.processes);
@@ -120,6 +118,10 @@ export class Testbed {
    */
   #raisePriority(): void {
     for (const { pid } of [process, ...this.processes.list()]) grantCpuRequest(pid);
+  }
+
+  #backup(name: string): string {
+    return join(this.folder.path, `etcd-backup-${name}`);
   }
 
   async #stopControlPlane(): Promise<void> {

@@ -12,9 +12,11 @@ import { untilAllAnswer } from "./arp-client.ts";
 import { isWrite, summarize } from "./audit-log.ts";
 import type { Product, Quantity, Role } from "./figures.ts";
 import { Program } from "./programs.ts";
+import type { Router } from "./router.ts";
 import type { Testbed } from "./testbed.ts";
 import {
   createServices,
+  endPods,
   type ServiceGroup,
   INTERNAL_SERVICES,
   NEW_SERVICES,
@@ -27,10 +29,16 @@ import {
  * Herald delays a write, and than its speaker waits before it returns memory.
  */
 const QUIET_MS = 12_000;
+/** Replaces `QUIET_MS` before a step whose result doesn't depend on delayed writes. */
+const SHORT_QUIET_MS = 2_000;
 /** A program is quiet if it uses less than this share of a core. */
 const QUIET_CPU = 0.1;
 const IDLE_SECONDS = 5;
 const CHANGES = 1000;
+/** The number of Services whose pods are terminating, and of those whose pods are then removed. */
+const TERMINATING = 200;
+const REMOVALS = 20;
+const POWER_FAILURE_MS = 3_000;
 const TIMEOUT_MS = 600_000;
 
 /** Records one measured value for a kind of process. */
@@ -57,23 +65,58 @@ export class Trial {
   }
 
   /**
-   * Starts the programs, and measures their start and their idle cost. The controller starts while
-   * all Services are pending. When all have an address, the speakers start. The start ends when
-   * every status is written.
+   * Starts the controller while all Services are pending, and the speakers when it's quiet.
+   * Measures the time until all Services have an address, and until all VIPs answer.
    */
   async start(): Promise<void> {
-    const others = [...this.#speakers, ...this.#standbys];
-    for (const program of [this.#controller, ...others]) await program.install();
-    const begin = this.#launch([this.#controller]);
+    const begin = await this.#startController();
     const assignedAt = await this.#untilAssigned(this.#services, begin);
     this.#report("controller", "assigned", (assignedAt - begin) / 1000);
-    const speakersBegin = this.#launch(others);
-    const answeredAt = await untilAllAnswer(this.#testbed, vipsOf(this.#services));
-    this.#report("speaker", "answering", (answeredAt - speakersBegin) / 1000);
+    await this.#untilQuiet(SHORT_QUIET_MS);
+    await this.#timeSpeakers("answering", () => this.#untilAllAnswer());
+  }
+
+  /** Starts the programs on Services that have addresses, and times the arrival of the routes. */
+  async startWithBgp(router: Router): Promise<void> {
+    await this.#startController();
+    await this.#untilQuiet(SHORT_QUIET_MS);
+    await this.#timeSpeakers("routed", () => router.untilPrefixes(this.#services.count));
+  }
+
+  /**
+   * Removes the pods of some Services, one after another, while those of others are terminating.
+   * Measures the longest time from the change of the EndpointSlice until the router has no route.
+   */
+  async removePods(router: Router): Promise<void> {
+    await this.#untilQuiet(SHORT_QUIET_MS);
+    const vips = vipsOf(this.#services);
+    const stride = this.#services.count / TERMINATING;
+    for (let index = 0; index < vips.length; index += stride) {
+      await endPods(this.#testbed, this.#services, index, "terminating");
+    }
+    let longestMs = 0;
+    for (let index = 1; index < REMOVALS * stride; index += stride) {
+      await endPods(this.#testbed, this.#services, index, "gone");
+      const begin = Date.now();
+      longestMs = Math.max(longestMs, (await router.untilWithdrawn(vips[index] ?? "")) - begin);
+    }
+    this.#report("speaker", "withdrawn", longestMs / 1000);
+  }
+
+  /** Kills all speakers when their statuses are written, and times their next start. */
+  async cutPower(): Promise<void> {
+    await this.#untilStatuses(this.#services.count);
+    await this.#stop(this.#speakers, 0);
+    await sleep(POWER_FAILURE_MS);
+    await this.#timeSpeakers("answeringAgain", () => this.#untilAllAnswer());
+  }
+
+  /** Measures what the start has cost when every status is written, and then the idle cost. */
+  async measureCosts(): Promise<void> {
     await this.#untilQuiet();
     this.#reportEach("start", ({ pid }) => cpuSecondsOf(pid));
-    await this.#reportRequests("requests", begin);
-    await this.#expectStatuses(this.#services.count);
+    await this.#reportRequests("requests", 0);
+    await this.#untilStatuses(this.#services.count);
     await this.#reportCpu("idle", 1000 / IDLE_SECONDS, () => sleep(IDLE_SECONDS * 1000));
     this.#reportEach("memory", ({ pid }) => memoryOf(pid).rss);
     this.#reportEach("anonymous", ({ pid }) => memoryOf(pid).anonymous);
@@ -109,7 +152,7 @@ export class Trial {
       await this.#untilQuiet();
     });
     await this.#reportRequests("newRequests", begin);
-    await this.#expectStatuses(this.#services.count + NEW_SERVICES.count);
+    await this.#untilStatuses(this.#services.count + NEW_SERVICES.count);
   }
 
   /** Restarts the controller, which finds nothing to change, and measures its CPU time. */
@@ -122,7 +165,27 @@ export class Trial {
   }
 
   stop(): Promise<void> {
-    return this.#stop([...this.#running]);
+    return this.#stop([...this.#running], 0);
+  }
+
+  /** Installs all programs, starts the controller, and returns that time. */
+  async #startController(): Promise<number> {
+    for (const program of [this.#controller, ...this.#standbys, ...this.#speakers]) {
+      await program.install();
+    }
+    return this.#launch([this.#controller]);
+  }
+
+  /** Starts the standby and then the speakers, and reports how long they need until `done`. */
+  async #timeSpeakers(quantity: Quantity, done: () => Promise<number>): Promise<void> {
+    this.#launch(this.#standbys.filter((standby) => !this.#running.has(standby)));
+    await this.#untilCpuQuiet();
+    const begin = this.#launch(this.#speakers);
+    this.#report("speaker", quantity, ((await done()) - begin) / 1000);
+  }
+
+  #untilAllAnswer(): Promise<number> {
+    return untilAllAnswer(this.#testbed, vipsOf(this.#services));
   }
 
   /** Starts the programs, and returns the time just before that (Unix milliseconds). */
@@ -135,9 +198,9 @@ export class Trial {
     return begin;
   }
 
-  async #stop(programs: readonly Program[]): Promise<void> {
+  async #stop(programs: readonly Program[], graceMs?: number): Promise<void> {
     for (const program of programs) this.#running.delete(program);
-    await Promise.all(programs.map((program) => program.stop()));
+    await Promise.all(programs.map((program) => program.stop(graceMs)));
   }
 
   /**
@@ -159,12 +222,12 @@ export class Trial {
   }
 
   /** Waits until no program has written for some time, and none is busy. */
-  async #untilQuiet(): Promise<void> {
+  async #untilQuiet(quietMs = QUIET_MS): Promise<void> {
     const hasNoWrites = async (): Promise<boolean> => {
-      const recent = await this.#testbed.audit.since(Date.now() - QUIET_MS);
+      const recent = await this.#testbed.audit.since(Date.now() - quietMs);
       return !recent.some(isWrite);
     };
-    await sleep(QUIET_MS);
+    await sleep(quietMs);
     await poll(hasNoWrites, { timeoutMs: TIMEOUT_MS, intervalMs: 1000, what: "the last write" });
     await this.#untilCpuQuiet();
   }
@@ -187,13 +250,15 @@ export class Trial {
     return new Map(before.map(({ program, seconds }) => [program, read(program) - seconds]));
   }
 
-  /** Checks that at least `count` ServiceL2Statuses name a node, and throws otherwise. */
-  async #expectStatuses(count: number): Promise<void> {
+  /** Waits until at least `count` ServiceL2Statuses name a node. */
+  async #untilStatuses(count: number): Promise<void> {
     const path = `/apis/metallb.io/v1beta1/namespaces/${HERALD_NAMESPACE}/servicel2statuses`;
-    const list = await this.#testbed.api.call("GET", path);
-    const { items } = list as { items: { status?: { node?: string } }[] };
-    const written = items.filter(({ status }) => status?.node !== undefined).length;
-    if (written < count) throw new Error(`${written} of ${count} ServiceL2Statuses are written`);
+    const areWritten = async (): Promise<boolean> => {
+      const list = await this.#testbed.api.call("GET", path);
+      const { items } = list as { items: { status?: { node?: string } }[] };
+      return items.filter(({ status }) => status?.node !== undefined).length >= count;
+    };
+    await poll(areWritten, { timeoutMs: TIMEOUT_MS, intervalMs: 5000, what: "all statuses" });
   }
 
   /** Reports the CPU seconds that `work` causes, times `factor`. */

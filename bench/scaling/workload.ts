@@ -4,9 +4,11 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { CLIENT_HOST } from "../../lab/cluster/hosts.ts";
 import type { ApiObject } from "../../lab/kubelet/api.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
+import { ASN } from "./router.ts";
 import { PORT, type Testbed } from "./testbed.ts";
 
 const NAMESPACES = 20;
@@ -22,6 +24,10 @@ export interface ServiceGroup {
   readonly type: "LoadBalancer" | "ClusterIP";
   /** The third byte of the first VIP. */
   readonly firstSubnet: number;
+  /** The number of pools, of equal size, that have the VIPs. The default is 1. */
+  readonly pools?: number;
+  /** If true, the Services have `externalTrafficPolicy: Local`. */
+  readonly isLocal?: boolean;
 }
 
 /** The Services that exist before the load balancer starts. */
@@ -35,6 +41,16 @@ export const NEW_SERVICES: ServiceGroup = {
   count: 1000,
   type: "LoadBalancer",
   firstSubnet: 128,
+};
+
+/** The Services whose pods end while they are announced over BGP. */
+export const LOCAL_SERVICES: ServiceGroup = {
+  name: "local",
+  count: 1000,
+  type: "LoadBalancer",
+  firstSubnet: 132,
+  pools: 100,
+  isLocal: true,
 };
 
 /** Services of type ClusterIP, whose changes a load balancer should be able to ignore. */
@@ -59,13 +75,41 @@ export async function createBasics(testbed: Testbed): Promise<void> {
   await createServices(testbed, INTERNAL_SERVICES);
 }
 
-/** Creates the IPAddressPool for a group of Services. */
-export async function createPool(testbed: Testbed, group: ServiceGroup): Promise<void> {
-  const vips = vipsOf(group);
-  await createResource(testbed, "IPAddressPool", "ipaddresspools", {
-    name: group.name,
-    spec: { addresses: [`${vips[0]}-${vips.at(-1)}`], autoAssign: group !== NEW_SERVICES },
+/** Creates the IPAddressPools for a group of Services. */
+export async function createPools(testbed: Testbed, group: ServiceGroup): Promise<void> {
+  for (const [name, vips] of Map.groupBy(vipsOf(group), (_, index) => poolOf(group, index))) {
+    await createResource(testbed, "IPAddressPool", "ipaddresspools", {
+      name,
+      spec: { addresses: [`${vips[0]}-${vips.at(-1)}`], autoAssign: group !== NEW_SERVICES },
+    });
+  }
+}
+
+/** Replaces the L2Advertisement with a BGPAdvertisement, whose peer is on the client's host. */
+export async function useBgp(testbed: Testbed): Promise<void> {
+  await testbed.api.call("DELETE", `${resourcesPath("v1beta1")}/l2advertisements/all`);
+  await createResource(testbed, "BGPAdvertisement", "bgpadvertisements", { name: "all", spec: {} });
+  await createResource(testbed, "BGPPeer", "bgppeers", {
+    name: "router",
+    spec: { myASN: ASN.nodes, peerASN: ASN.router, peerAddress: testbed.host(CLIENT_HOST).ipv4 },
   });
+}
+
+/** Makes the pods of a Service terminate while they still serve, or removes them. */
+export async function endPods(
+  testbed: Testbed,
+  group: ServiceGroup,
+  index: number,
+  how: "terminating" | "gone",
+): Promise<void> {
+  const conditions = { ready: false, serving: true, terminating: true };
+  const pods = how === "gone" ? [] : endpoints(testbed, group, index, 0);
+  await patchSlice(
+    testbed,
+    group,
+    index,
+    pods.map((pod) => Object.assign(pod, { conditions })),
+  );
 }
 
 /** Creates the Services of the group from this index on, each with its EndpointSlice. */
@@ -93,11 +137,7 @@ export async function replacePods(
     await sleep((change * 1000) / CHANGES_PER_SECOND);
     const index = change % group.count;
     const replaced = 1 + Math.floor(change / group.count);
-    const path = `${slicesPath(index)}/${sliceName(group, index)}?${AS_CONTROLLER_MANAGER}`;
-    await testbed.api.call("PATCH", path, {
-      metadata: { annotations: changeTime() },
-      endpoints: endpoints(testbed, group, index, replaced),
-    });
+    await patchSlice(testbed, group, index, endpoints(testbed, group, index, replaced));
   };
   await Promise.all(indexes(0, changes).map(replace));
 }
@@ -111,7 +151,7 @@ export function assignPlainly(testbed: Testbed, group: ServiceGroup): Promise<vo
   return inParallel(indexes(0, group.count), async (index) => {
     const path = `/api/v1/namespaces/${teamOf(index)}/services/${nameOf(group, index)}/status`;
     await testbed.api.call("PATCH", path, {
-      metadata: { annotations: { "metallb.io/ip-allocated-from-pool": group.name } },
+      metadata: { annotations: { "metallb.io/ip-allocated-from-pool": poolOf(group, index) } },
       status: { loadBalancer: { ingress: [{ ip: vips[index], ipMode: "VIP" }] } },
     });
   });
@@ -125,9 +165,27 @@ async function createResource(
   plural: string,
   { name, spec }: { readonly name: string; readonly spec: object },
 ): Promise<void> {
-  const apiVersion = "metallb.io/v1beta1";
-  const path = `/apis/${apiVersion}/namespaces/${HERALD_NAMESPACE}/${plural}`;
-  await api.call("POST", path, { apiVersion, kind, metadata: { name }, spec });
+  const version = kind === "BGPPeer" ? "v1beta2" : "v1beta1";
+  const object = { apiVersion: `metallb.io/${version}`, kind, metadata: { name }, spec };
+  await api.call("POST", `${resourcesPath(version)}/${plural}`, object);
+}
+
+function resourcesPath(version: string): string {
+  return `/apis/metallb.io/${version}/namespaces/${HERALD_NAMESPACE}`;
+}
+
+function poolOf({ name, count, pools = 1 }: ServiceGroup, index: number): string {
+  return pools === 1 ? name : `${name}-${Math.floor((index * pools) / count)}`;
+}
+
+async function patchSlice(
+  { api }: Testbed,
+  group: ServiceGroup,
+  index: number,
+  pods: readonly object[],
+): Promise<void> {
+  const path = `${slicesPath(index)}/${sliceName(group, index)}?${AS_CONTROLLER_MANAGER}`;
+  await api.call("PATCH", path, { metadata: { annotations: changeTime() }, endpoints: pods });
 }
 
 function service(group: ServiceGroup, index: number): object {
@@ -148,7 +206,12 @@ function service(group: ServiceGroup, index: number): object {
         ...(group === NEW_SERVICES ? { "metallb.io/address-pool": group.name } : {}),
       },
     },
-    spec: { type: group.type, selector, ports: [{ name: "http", port: PORT, targetPort: "http" }] },
+    spec: {
+      type: group.type,
+      selector,
+      ports: [{ name: "http", port: PORT, targetPort: "http" }],
+      ...(group.isLocal === true && { externalTrafficPolicy: "Local" }),
+    },
   };
 }
 
