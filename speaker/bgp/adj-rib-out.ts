@@ -31,14 +31,16 @@ export class AdjRibOut {
     const before = this.#sent;
     const old = this.#context ?? context;
     const isAgain = context !== this.#context;
-    const next = new Map(
-      [...routes].filter(([, { family }]) => context.nextHops[family] !== undefined),
-    );
+    const hasNextHop = ({ family }: Route): boolean => context.nextHops[family] !== undefined;
+    const next = routes.values().every(hasNextHop)
+      ? routes
+      : new Map([...routes].filter(([, route]) => hasNextHop(route)));
     const withdrawn: Route[] = [];
     for (const [prefix, route] of before) if (!next.has(prefix)) withdrawn.push(route);
     const changed: Route[] = [];
     for (const [prefix, route] of next) {
       const known = before.get(prefix);
+      if (known === route && !isAgain) continue;
       if (isAgain || known === undefined || attributesOf(known) !== attributesOf(route)) {
         changed.push(route);
       }

@@ -99,8 +99,8 @@ export class BgpReporter {
     if (event.kind === "nodeDown") this.#deleteSessionStatesOf(event.node);
   }
 
-  /** Reports all sessions of this node, and all that it announces. */
-  report(sessions: readonly ReportedSession[], announcements: readonly BgpAnnouncement[]): void {
+  /** Reports all sessions of this node. */
+  report(sessions: readonly ReportedSession[]): void {
     const { node } = this.#options;
     const states = new Map<string, StatusObject>();
     const logged: LoggedSession[] = [];
@@ -124,8 +124,20 @@ export class BgpReporter {
     }
     this.#sessionLog.logChanges(logged);
     this.#sessionStates.replace(states);
-    const peers = sessions.map(({ peer }) => peer.name);
-    this.#serviceStatuses.replace(serviceStatusesOf(node, peers, announcements));
+  }
+
+  /** Reports which of this node's peers get a Service's routes. Without any, it has no status. */
+  reportService(
+    service: string,
+    ownPeers: readonly string[],
+    announcements: readonly BgpAnnouncement[],
+  ): void {
+    const { node } = this.#options;
+    const peers = ownPeers.filter((name) =>
+      announcements.some((each) => each.peers.length === 0 || each.peers.includes(name)),
+    );
+    const status = peers.length === 0 ? undefined : serviceStatus(node, service, { peers });
+    this.#serviceStatuses.set(objectName("bgp", node, service), status);
   }
 
   /**
@@ -173,22 +185,4 @@ export class BgpReporter {
     }
     return this.#bfdWaits.get(peer)?.isSilent === true;
   }
-}
-
-/** A ServiceBGPStatus for each Service that has at least one peer, by the object's name. */
-function serviceStatusesOf(
-  node: string,
-  ownPeers: readonly string[],
-  all: readonly BgpAnnouncement[],
-): Map<string, StatusObject> {
-  const objects = new Map<string, StatusObject>();
-  const byService = Map.groupBy(all, ({ service }) => service);
-  for (const [service, announcements] of byService) {
-    const isSentTo = (name: string): boolean =>
-      announcements.some(({ peers }) => peers.length === 0 || peers.includes(name));
-    const peers = ownPeers.filter(isSentTo);
-    if (peers.length === 0) continue;
-    objects.set(objectName("bgp", node, service), serviceStatus(node, service, { peers }));
-  }
-  return objects;
 }

@@ -24,6 +24,7 @@ class Speaker {
   cannotForward = false;
   readonly #bgp: BgpConfig;
   readonly #timing: RouteTiming;
+  readonly #keys = new Set<string>();
 
   constructor(advertisement: object = {}) {
     const advertisements = [{ metadata: { name: "all" }, spec: advertisement }];
@@ -39,7 +40,8 @@ class Speaker {
   }
 
   routes(...services: ServiceWithEndpoints[]): Route[] {
-    const announcements = this.#timing.choose(services, {
+    for (const { info } of services) this.#keys.add(info.key);
+    const announcements = this.#timing.choose([...this.#keys], services, {
       config: parseConfig({ pools, l2Advertisements: [] }).config,
       bgp: this.#bgp,
       cannotForward: this.cannotForward,

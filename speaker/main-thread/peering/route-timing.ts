@@ -22,8 +22,8 @@ export interface RouteTimingOptions {
   readonly log: Logger;
   readonly forwarding: ForwardingWait;
   readonly otherNodes: () => OtherNodes;
-  /** Called when `choose` would return something else, because time has passed. */
-  readonly onChange: () => void;
+  /** Called when `choose` would return something else for these Services, as time has passed. */
+  readonly onChange: (services: readonly string[]) => void;
 }
 
 /** A route that this node announces, or will announce when it forwards the traffic. */
@@ -38,10 +38,12 @@ interface Planned {
 /** Delays new routes until kube-proxy has rules. */
 export class RouteTiming {
   readonly #options: RouteTimingOptions;
-  /** The key is a Service with one of its addresses. */
-  #planned: ReadonlyMap<string, Planned> = new Map();
-  /** The addresses of each Service that had an endpoint on any node in the last plan. */
-  #served: ReadonlyMap<string, ServiceInfo["ingress"]> = new Map();
+  /** The routes of each Service, one for each address. */
+  readonly #planned = new Map<string, readonly Planned[]>();
+  /** The Services with a route that waits. */
+  readonly #waiting = new Set<string>();
+  /** The addresses of each Service that had an endpoint on any node in its last plan. */
+  readonly #served = new Map<string, ServiceInfo["ingress"]>();
   #timer: Timer | undefined;
 
   constructor(options: RouteTimingOptions) {
@@ -49,49 +51,67 @@ export class RouteTiming {
   }
 
   /**
-   * Returns what this node should announce now. Each call also starts and ends the delays, so pass
-   * all Services.
+   * Returns what this node should announce now for some Services, and starts and ends their delays.
+   *
+   * @param keys must include all Services that share an IP or an aggregate with one of them
+   * @param services those of them that exist
    */
-  choose(services: readonly ServiceWithEndpoints[], context: BgpContext): BgpAnnouncement[] {
+  choose(
+    keys: readonly string[],
+    services: readonly ServiceWithEndpoints[],
+    context: BgpContext,
+  ): BgpAnnouncement[] {
     const { clock, otherNodes } = this.#options;
     const possible = services.flatMap(({ info, serving }) =>
       announcementsOf(info, serving, context),
     );
-    const planned = withoutNeedlessHostRoutes(possible, services, context, otherNodes);
-    const announcements = this.#whenForwarded(planned, clock.now());
+    const wanted = withoutNeedlessHostRoutes(possible, services, context, otherNodes);
+    const planned = this.#plan(keys, wanted, clock.now());
     this.#setTimer();
-    const served = services.filter(({ serving }) => serving.any);
-    this.#served = new Map(served.map(({ info }) => [info.key, info.ingress]));
+    for (const key of keys) {
+      this.#planned.delete(key);
+      this.#waiting.delete(key);
+      this.#served.delete(key);
+    }
+    for (const each of planned.values()) {
+      this.#planned.set(each.service, [...(this.#planned.get(each.service) ?? []), each]);
+      if (each.isWaiting) this.#waiting.add(each.service);
+    }
+    for (const { info, serving } of services) {
+      if (serving.any) this.#served.set(info.key, info.ingress);
+    }
     // A new address doesn't count, because it would change the aggregate on all nodes, one by one.
-    const late = this.#planned.values().filter((each) => each.isWaiting && each.wasServed);
+    const late = planned.values().filter((each) => each.isWaiting && each.wasServed);
     return withBackupRoutes(
-      announcements,
+      // Other Services on the same IP keep their route while one waits.
+      wanted.filter((each) => planned.get(keyOf(each))?.isWaiting === false),
       services,
       context,
       new Set(late.map(({ service }) => service)),
     );
   }
 
-  /**
-   * Leaves out the Services whose traffic this node doesn't forward yet. Other Services on the same
-   * IP keep their route meanwhile.
-   */
-  #whenForwarded(planned: readonly BgpAnnouncement[], now: Instant): BgpAnnouncement[] {
+  /** Finds out which routes must wait, because this node doesn't forward their traffic yet. */
+  #plan(
+    keys: readonly string[],
+    wanted: readonly BgpAnnouncement[],
+    now: Instant,
+  ): Map<string, Planned> {
     const { forwarding } = this.#options;
-    const before = this.#planned;
-    const byKey = new Map(planned.map((each) => [keyOf(each), each]));
+    const former = keys.flatMap((key) => this.#planned.get(key) ?? []);
+    const before = new Map(former.map((each) => [keyOf(each), each]));
+    const byKey = new Map(wanted.map((each) => [keyOf(each), each]));
     for (const [key, { ip }] of before) if (!byKey.has(key)) forwarding.end(ip);
     for (const [key, { ip, sample }] of byKey) {
       if (!before.has(key) && sample !== undefined) forwarding.begin(ip, sample, now);
     }
-    this.#planned = new Map(
+    return new Map(
       [...byKey].map(([key, { service, ip }]) => {
         const isKnown = this.#served.get(service)?.includes(ip) === true;
         const { isWaiting = true, wasServed = isKnown } = before.get(key) ?? {};
         return [key, { service, ip, wasServed, isWaiting: isWaiting && forwarding.isWaiting(ip) }];
       }),
     );
-    return planned.filter((each) => this.#planned.get(keyOf(each))?.isWaiting === false);
   }
 
   #setTimer(): void {
@@ -109,11 +129,11 @@ export class RouteTiming {
     for (const { address, warning } of over) {
       if (warning !== undefined) log.warn("notForwarded", { msg: warning, address });
     }
-    if (over.length > 0) onChange();
+    if (over.length > 0) onChange([...this.#waiting]);
     this.#setTimer();
   }
 }
 
-function keyOf({ service, ip }: BgpAnnouncement): string {
+function keyOf({ service, ip }: Pick<Planned, "service" | "ip">): string {
   return `${service} ${ip}`;
 }

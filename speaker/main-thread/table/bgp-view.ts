@@ -4,9 +4,8 @@ import type { BgpContext, ServiceWithEndpoints } from "../../../lib/placement/bg
 
 /** The inputs for this node's BGP routes: the pools, the Node, and the Services. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {
-  /**
-   * The load balancer Services, or none while the Node is deleted. The cost grows with their
-   * number, so BGP calls this only if the node has a peer.
-   */
-  services(): readonly ServiceWithEndpoints[];
+  /** The keys of all Services, or none while the Node is deleted. */
+  serviceKeys(): readonly string[];
+  /** The Service with this key, if it's a load balancer. Undefined while the Node is deleted. */
+  service(key: string): ServiceWithEndpoints | undefined;
 }
