@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { nodes, speakerStatuses } from "../lib/kube/objects.ts";
 import { silentLogger } from "../lib/runtime/log-fake.ts";
 import { seededRandom } from "../lib/runtime/random-fake.ts";
 import { ActivePeriod } from "./active-period.ts";
@@ -55,4 +56,24 @@ test("an active period that ends before it starts reads nothing", async () => {
   void activePeriod.start();
   await world.settle();
   expect(world.client.calls).toEqual([]);
+});
+
+test("only the SpeakerStatus of a removed node is deleted, also if it left earlier", async () => {
+  const world = new World();
+  const { client } = world;
+  const names = (): string[] =>
+    client.peekAll(speakerStatuses).map(({ metadata }) => metadata.name);
+  for (const name of ["earlier", "later", "returns", "stays"]) {
+    if (name !== "earlier") client.put(nodes, { metadata: { name } });
+    client.put(speakerStatuses, { metadata: { namespace: NAMESPACE, name } });
+  }
+  void newPeriod(world).start();
+  await world.settle(10_000);
+  expect(names()).toEqual(["later", "returns", "stays"]);
+
+  for (const name of ["later", "returns"]) client.remove(nodes, { name });
+  await world.settle(1_000);
+  client.put(nodes, { metadata: { name: "returns" } });
+  await world.settle(10_000);
+  expect(names()).toEqual(["returns", "stays"]);
 });

@@ -7,6 +7,7 @@ import type { KubeClient } from "../lib/kube/client.ts";
 import { Controller, type ControllerOptions } from "./assignment/controller.ts";
 import { Layer2Addresses } from "./installation/layer2-addresses.ts";
 import { AnnouncedReporter } from "./status/announced-reporter.ts";
+import { RemovedNodeCleaner } from "./status/removed-nodes.ts";
 
 /** The dependencies and settings of an `ActivePeriod`. */
 export interface ActivePeriodOptions extends ControllerOptions {
@@ -21,6 +22,7 @@ export class ActivePeriod {
   readonly #client: ActivePeriodOptions["client"];
   readonly #controller: Controller;
   readonly #reporter: AnnouncedReporter;
+  readonly #cleaner: RemovedNodeCleaner;
   readonly #layer2Addresses: Layer2Addresses | undefined;
 
   constructor(options: ActivePeriodOptions) {
@@ -36,6 +38,8 @@ export class ActivePeriod {
       refusals: controller.refusals,
       isBusy: () => controller.isBusy,
     });
+    const { nodes, speakerStatuses } = controller;
+    this.#cleaner = new RemovedNodeCleaner({ ...options, nodes, speakerStatuses });
     if (options.layer2Addresses === undefined) return;
     this.#layer2Addresses = new Layer2Addresses({
       ...options,
@@ -47,6 +51,7 @@ export class ActivePeriod {
   /** Reads the cluster, and starts to write, unless the period has ended. Call it once. */
   async start(): Promise<void> {
     await this.#controller.lead();
+    this.#cleaner.start();
     await Promise.all([this.#reporter.start(), this.#layer2Addresses?.start()]);
   }
 
@@ -55,6 +60,7 @@ export class ActivePeriod {
     await Promise.all([
       this.#controller.stop(),
       this.#reporter.stop(),
+      this.#cleaner.stop(),
       this.#layer2Addresses?.stop(),
     ]);
   }

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
 import { configurationStates, leases, pods, speakerStatuses } from "../../lib/kube/objects.ts";
 import { reportsWithLiveKubeletOf, type ReportId } from "../../lib/status/down-nodes.ts";
+import { WRITER_LABEL } from "../../lib/status/speaker-status.ts";
 import { Cluster, clusterWith, NAMESPACE, neverHeard, STATE } from "./cluster-fake.ts";
 
 /** The state of a cluster. Each letter in a string names a node. The controller runs on node b. */
@@ -317,6 +318,20 @@ describe("a report", () => {
     await cluster.report({ gone: ["a"], b: [neverHeard("c")] });
     expect(await cluster.laterRequests()).toBeLessThan(20);
     expect(cluster.warnings).toEqual([]);
+  });
+
+  test("that has outlived its speaker's pod is no vote, and ends the requests", async () => {
+    const cluster = clusterWith("a1", "b1");
+    cluster.silent.add("a");
+    for (const name of ["b", "c"]) {
+      cluster.client.put(speakerStatuses, {
+        metadata: { namespace: NAMESPACE, name, labels: { [WRITER_LABEL]: "gone" } },
+        status: { downNodes: [{ node: "a", since: cluster.since }] },
+      });
+    }
+    await cluster.report({});
+    expect(cluster.client.calls.filter(({ verb }) => verb === "patch")).toEqual([]);
+    expect(await cluster.laterRequests()).toBe(0);
   });
 
   test("ends when its SpeakerStatus is deleted, so that the next one gets a warning", async () => {

@@ -12,6 +12,7 @@ import { isNotReady } from "../../lib/placement/object-info.ts";
 import { reportsOf } from "../../lib/status/down-nodes.ts";
 import { readySpeakersOf } from "../../lib/status/herald-pods.ts";
 import type { SlowRecoveryCause } from "../../lib/status/slow-recovery.ts";
+import { hasOutlivedWriter } from "../../lib/status/speaker-status.ts";
 import { type Accepts, COMPARISON_NODES, targetsOf } from "./kubelet-probe.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
@@ -69,7 +70,8 @@ export async function findSlowRecoveryCause(
 
   const ownPods = await listOwnPods(options);
   const speakers = readySpeakersOf(ownPods);
-  const statuses = await listOptional(client, speakerStatuses, { namespace });
+  const stored = await listOptional(client, speakerStatuses, { namespace });
+  const statuses = stored.filter((status) => !hasOutlivedWriter(status, ownPods));
   if (speakers.size > 0 && statuses.length === 0) return CAUSES.noReports;
 
   // A pod reaches its own node despite NetworkPolicies, and a node that is down proves nothing.

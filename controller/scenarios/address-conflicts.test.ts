@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import { KubeError } from "../../lib/kube/client.ts";
-import { services, speakerStatuses } from "../../lib/kube/objects.ts";
+import { pods, services, speakerStatuses } from "../../lib/kube/objects.ts";
+import { WRITER_LABEL } from "../../lib/status/speaker-status.ts";
 import { DUAL_STACK, NAMESPACE, World } from "./world-fake.ts";
 
 const MAC = "02:00:00:00:00:09";
@@ -242,4 +243,22 @@ describe("the address that an announced Service gains", () => {
       undefined,
     ]);
   });
+});
+
+test("a conflict counts only while the pod that has reported it exists", async () => {
+  const world = await cluster("web");
+  const address = world.ip("web");
+  const metadata = { namespace: NAMESPACE, name: "node1" };
+  const { uid = "" } = world.client.put(pods, { metadata }).metadata;
+  const reportBy = async (writer: string): Promise<void> => {
+    world.client.put(speakerStatuses, {
+      metadata: { ...metadata, labels: { [WRITER_LABEL]: writer } },
+      status: { addressConflicts: [{ address, mac: MAC }] },
+    });
+    await world.settle();
+  };
+  await reportBy("gone");
+  expect(world.ip("web")).toBe(address);
+  await reportBy(uid);
+  expect(world.ip("web")).not.toBe(address);
 });

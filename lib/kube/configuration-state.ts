@@ -7,7 +7,7 @@ import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import { CorrectionBackoff } from "./backoff.ts";
-import type { KubeClient } from "./client.ts";
+import { isForbidden, type KubeClient } from "./client.ts";
 import { Informer } from "./informer.ts";
 import { configurationStates, type CustomResource, type OwnerReference } from "./objects.ts";
 import { WorkQueue } from "./work-queue.ts";
@@ -192,7 +192,14 @@ export class ConfigurationStateWriter {
       labels,
       ...(owner === undefined ? {} : { ownerReferences: [owner] }),
     };
-    await client.patch(configurationStates, { namespace, name }, { ...kind, metadata }, apply);
+    try {
+      await client.patch(configurationStates, { namespace, name }, { ...kind, metadata }, apply);
+    } catch (error) {
+      // With the admission plugin OwnerReferencesPermissionEnforcement, only those who may delete
+      // an object may change its owners. If Kubernetes deletes it with the former one, it's
+      // created again.
+      if (!isForbidden(error) || this.#informer.list().length === 0) throw error;
+    }
     await client.patch(
       configurationStates,
       { namespace, name },

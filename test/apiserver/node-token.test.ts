@@ -143,7 +143,7 @@ describe.skipIf(missing !== undefined)(withSkipReason("one node's token", missin
 
   test("doesn't keep a speaker's two writers from sharing its SpeakerStatus", async () => {
     const common = { client: victim, clock, random, log, namespace, node: VICTIM };
-    const options = { ...common, owner: () => undefined, onResult() {} };
+    const options = { ...common, owner: () => undefined, pod: () => undefined, onResult() {} };
     const deaths = new SpeakerStatusWriter("downNodes", options);
     const reports = new SpeakerStatusWriter("reports", options);
     onTestFinished(async () => void (await Promise.all([deaths.stop(), reports.stop()])));

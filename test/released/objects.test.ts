@@ -169,7 +169,13 @@ test.each(Object.entries(OBJECTS.nodeLabels))(
 
 // With another field manager, the API server would keep the fields that 0.1.0 has applied.
 test.each(["downNodes", "reports"] as const)("a speaker replaces the %s of 0.1.0", async (part) => {
-  const options = { ...dependencies(), node: "a", owner: () => undefined, onResult() {} };
+  const options = {
+    ...dependencies(),
+    node: "a",
+    owner: () => undefined,
+    pod: () => undefined,
+    onResult() {},
+  };
   const writer = new SpeakerStatusWriter(part, options);
   onTestFinished(() => writer.stop());
   writer.start();

@@ -74,7 +74,7 @@ export function pageReportOf(
     nodes,
     services: servicesOf(report, routers),
     pools: report.pools,
-    incidents: incidentsOf(timelineOf(report.services)),
+    incidents: incidentsOf(timelineOf(view.moves)),
   };
 }
 

@@ -25,6 +25,7 @@ import {
   type RouteStatus,
   sessionStatus,
 } from "../../status/parse-statuses.ts";
+import { withoutStaleReports } from "../../status/speaker-status.ts";
 import { ClusterInfo, type ClusterParts, localSharersOf } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
 import { isDown, isAnnouncedPerController, keepsVips, mayBeProxied } from "../cluster/restarts.ts";
@@ -118,10 +119,12 @@ export function bgpResourcesOf(snapshot: Snapshot): BgpResources {
  *   invalid, and win conflicts
  */
 export function viewOf(
-  snapshot: Snapshot,
+  stored: Snapshot,
   assumed: Partial<SpeakerSummary> = {},
   previous?: ClusterView,
 ): ClusterView {
+  const speakerStatuses = withoutStaleReports(stored.speakerStatuses, stored.pods);
+  const snapshot = { ...stored, speakerStatuses };
   const nodes = snapshot.nodes.map(nodeInfo);
   const { notReady, speakers: actual, downNodes, unreachableNodes } = livenessOf(snapshot);
   const speakers = { ...actual, ...assumed };

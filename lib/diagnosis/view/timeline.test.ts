@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
-import type { ServiceMoves } from "../../status/speaker-status.ts";
+import { type ServiceMoves, WRITER_LABEL } from "../../status/speaker-status.ts";
 import { l2Status, service, snapshotWith, speakerStatus } from "../cluster/snapshot-fake.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import { explainCluster } from "../summary/report-fake.ts";
+import { viewOf } from "./cluster-view.ts";
 import { timelineOf } from "./timeline.ts";
 
 /** When node1 became the leader of both Services, by their ServiceL2Statuses. */
@@ -25,7 +26,7 @@ test("tells which node took an address from which one, and why, the newest first
     node2: [{ at: SINCE, from: "node3", reason: "HandedOver", services: WEB }],
     node3: [{ at: "2026-01-01T10:00:00Z", from: "node1", reason: "FirstInRank", services: WEB }],
   });
-  const timeline = timelineOf(services);
+  const timeline = timelineOf(new Map(services.map(({ service: key, history }) => [key, history])));
   expect(timeline.map((entry) => `${entry.service}: ${entry.message}`)).toEqual([
     "default/api: node1 became the leader.",
     "default/web: Failed over from node2 to node1.",
@@ -63,4 +64,21 @@ test("doesn't show a speaker's restart as the time at which its node became the 
   expect(explainCluster(snapshotWith({ l2Statuses })).services[0]?.history).toMatchObject([
     { message: "node1 remained the leader." },
   ]);
+});
+
+test("a move outlasts its Service and its speaker's pod, unlike that speaker's reports", () => {
+  const { metadata, status } = speakerStatus("node1", {
+    moves: [{ at: SINCE, from: "node2", reason: "LeaderDead", services: ["default/deleted"] }],
+    addressConflicts: [{ address: "10.0.0.1", mac: "02:00:00:00:00:09" }],
+  });
+  const labels = { [WRITER_LABEL]: "former-pod" };
+  const snapshot = snapshotWith({
+    speakerStatuses: [{ metadata: { ...metadata, labels }, status }],
+  });
+  const view = viewOf(snapshot);
+  expect(timelineOf(view.moves)).toMatchObject([{ service: "default/deleted", to: "node1" }]);
+  expect(view.cluster.reports.conflicts.size).toBe(0);
+
+  const pods = [...snapshot.pods, { metadata: { name: "former", uid: "former-pod" } }];
+  expect(viewOf({ ...snapshot, pods }).cluster.reports.conflicts.size).toBe(1);
 });

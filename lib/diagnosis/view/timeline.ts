@@ -1,4 +1,5 @@
 /** The failover history: when nodes became the leader of a Service, and why. */
+import { compareText } from "../../compare-text.ts";
 import type { CustomResource } from "../../kube/objects.ts";
 import { describeMove } from "../../status/leader-reasons.ts";
 import type { LeaderStatus } from "../../status/parse-statuses.ts";
@@ -38,7 +39,7 @@ export function historyOf(
   createdAt?: string,
 ): TimelineEntry[] {
   const history = moves.filter(({ at }) => createdAt === undefined || at >= createdAt);
-  // Speakers don't record a VIP's first election, and forget their moves when they restart. So the
+  // Speakers don't record a VIP's first election, and newer moves push older ones out. So the
   // entry for the current leader may have to come from its ServiceL2Status. The status of an
   // isolated node has no reason, because that node doesn't know whether the VIP has moved.
   if (leader?.since !== undefined && takeoverEntryOf(leader, history) === undefined) {
@@ -56,12 +57,15 @@ export function takeoverEntryOf(
   return history.findLast(({ to, at }) => to === node && at === since);
 }
 
-/** The histories of all Services, the newest entry first. */
-export function timelineOf(
-  services: readonly { readonly history: readonly TimelineEntry[] }[],
-): TimelineEntry[] {
-  const entries = services.flatMap(({ history }) => history.toReversed());
-  return entries.sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+/**
+ * All moves that the speakers have recorded, the newest first. They include those of Services that
+ * were deleted since, so that an entry never changes.
+ */
+export function timelineOf(moves: ReadonlyMap<string, readonly TimelineEntry[]>): TimelineEntry[] {
+  const entries = [...moves.values()].flatMap((each) => each.toSorted(compareByTime).toReversed());
+  return entries.sort(
+    (a, b) => Date.parse(b.at) - Date.parse(a.at) || compareText(a.service, b.service),
+  );
 }
 
 /**

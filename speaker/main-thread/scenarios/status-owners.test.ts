@@ -1,14 +1,21 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { KubeError } from "../../../lib/kube/client.ts";
 import {
   bgpAdvertisements,
   bgpPeers,
   bgpSessionStates,
   configurationStates,
+  nodes,
+  pods,
   serviceBgpStatuses,
   serviceL2Statuses,
   speakerStatuses,
 } from "../../../lib/kube/objects.ts";
+import {
+  type SpeakerStatus,
+  speakerStatusOf,
+  writerOf,
+} from "../../../lib/status/speaker-status.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 const TYPES = [
@@ -18,7 +25,7 @@ const TYPES = [
   configurationStates,
   speakerStatuses,
 ];
-const OWNERS = ["DaemonSet", "Pod", "Pod", "Pod", "Pod"];
+const OWNERS = ["DaemonSet", "Pod", "Pod", "Pod", "DaemonSet"];
 
 /** A cluster in which the first requests for a Pod fail with this HTTP status. */
 function clusterWith({ code, times }: { code: number; times: number }): Cluster {
@@ -60,3 +67,81 @@ test.each([0, 403, 429, 500])(
     expect(owners(cluster)).toEqual(OWNERS);
   },
 );
+
+const NODE2 = { namespace, name: "node2" };
+const EARLIER = {
+  at: "2025-01-01T00:00:00Z",
+  from: "node3",
+  reason: "LeaderDead",
+  services: ["default/deleted"],
+};
+
+function statusOfNode2({ api }: Cluster): SpeakerStatus {
+  return speakerStatusOf(api.peek(speakerStatuses, NODE2) ?? expect.unreachable());
+}
+
+test.each([0, 8])(
+  "a new speaker continues the history, after %i failed requests",
+  async (times) => {
+    const cluster = clusterWith({ code: 500, times: 1 });
+    const { api } = cluster;
+    api.put(speakerStatuses, { metadata: NODE2, status: { moves: [EARLIER] } });
+    const error = new KubeError({ code: 500, reason: "", message: "not now" });
+    if (times > 0) {
+      api.failNext({ verb: "patch", plural: "speakerstatuses", times: 2 * times, error });
+    }
+    await cluster.start("node2");
+    cluster.threads.get("node2")?.tell({
+      kind: "leads",
+      address: "172.20.255.200",
+      sinceUnixMs: Date.UTC(2026, 0, 2),
+      reason: "LeaderDead",
+      previous: "node1",
+      interfaces: [],
+    });
+    await cluster.clock.advance(60_000);
+    expect(statusOfNode2(cluster).moves).toMatchObject([EARLIER, { from: "node1" }]);
+    expect(api.peekAll(speakerStatuses).map(writerOf)).toEqual([
+      api.peek(pods, { namespace, name: "speaker-node2" })?.metadata.uid,
+    ]);
+  },
+);
+
+test("the SpeakerStatus returns when its Node registers again", async () => {
+  const cluster = new Cluster();
+  await cluster.start("node2");
+  cluster.api.remove(nodes, { name: "node2" });
+  await cluster.clock.advance(10_000);
+  cluster.api.remove(speakerStatuses, NODE2);
+  cluster.api.put(nodes, { metadata: { name: "node2" } });
+  await cluster.clock.advance(2_000);
+  expect(statusOfNode2(cluster).settings).toBeDefined();
+});
+
+test("statuses stay current although their owners may not change", async () => {
+  const cluster = new Cluster();
+  const { api } = cluster;
+  const ownerReferences = [{ apiVersion: "v1", kind: "Pod", name: "former", uid: "former" }];
+  const state = { namespace, name: "speaker-node2" };
+  api.put(speakerStatuses, { metadata: { ...NODE2, ownerReferences } });
+  api.put(configurationStates, { metadata: { ...state, ownerReferences } });
+  const patch = api.patch.bind(api);
+  // This is the rule of the admission plugin OwnerReferencesPermissionEnforcement.
+  vi.spyOn(api, "patch").mockImplementation(async (type, name, body, options) => {
+    const stored = api.peek(type, name)?.metadata.ownerReferences;
+    const wanted: unknown = Reflect.get(body, "metadata")?.ownerReferences;
+    const setsOwners = options?.type === "apply" && options.subresource === undefined;
+    if (setsOwners && stored !== undefined && JSON.stringify(stored) !== JSON.stringify(wanted)) {
+      throw new KubeError({ code: 403, reason: "Forbidden", message: "cannot set an ownerRef" });
+    }
+    return patch(type, name, body, options);
+  });
+  await cluster.start("node2");
+  expect(statusOfNode2(cluster).settings).toBeDefined();
+  expect(api.peek(configurationStates, state)?.status).toMatchObject({ result: "Valid" });
+
+  api.remove(speakerStatuses, NODE2);
+  api.remove(configurationStates, state);
+  await cluster.clock.advance(30_000);
+  expect(owners(cluster)).toEqual(["Pod", "DaemonSet"]);
+});

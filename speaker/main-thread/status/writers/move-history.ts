@@ -28,6 +28,15 @@ export class MoveHistory {
     if (moves.length > MAX_REPORTS) moves.shift();
   }
 
+  /** Puts the history of an earlier process before the moves that were added so far. */
+  restore(stored: readonly ServiceMoves[]): void {
+    const earlier = stored.flatMap(({ services, ...change }) =>
+      services.map((service) => ({ service, change })),
+    );
+    const all = [...earlier.slice(-MAX_REPORTS), ...this.#moves.splice(0)];
+    for (const { service, change } of all) this.add(service, change);
+  }
+
   /** The history, in which Services that have moved together share one entry. */
   list(): ServiceMoves[] {
     const groups = new Map<string, LeaderChange & { readonly services: string[] }>();
