@@ -23,7 +23,8 @@ import {
   validatingWebhookConfigurations,
 } from "../../lib/kube/objects.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
+import { heraldPodsOf, isReady } from "../../lib/status/herald-pods.ts";
+import { LeaseObserver, type LeaseState } from "./lease-observer.ts";
 
 /**
  * How long a result is reused (milliseconds). A busy cluster changes many times per second, and a
@@ -32,6 +33,7 @@ import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
 const MAX_AGE_MS = 10_000;
 
 const KUBE_PROXY = "the configuration of kube-proxy";
+const LEASE = "the controllers' Lease";
 
 const CONFIGURATION = [
   ipAddressPools,
@@ -54,16 +56,22 @@ export interface EnvironmentRead {
 /**
  * Returns a function that reads the environment, or reuses a recent result. During an outage, the
  * function returns the last result. It throws KubeError until one read has worked.
+ *
+ * @param waits whether a read may take 15 seconds to find out if the controllers renew their Lease.
+ *   Otherwise, only later reads show that.
  */
 export function environmentReader(
   client: KubeClient,
   clock: Clock,
+  { waits = false } = {},
 ): (snapshot: Snapshot) => Promise<EnvironmentRead> {
+  const lease = new LeaseObserver(client, clock);
   let last: { readonly at: number; readonly read: Promise<EnvironmentRead> } | undefined;
   return (snapshot) => {
     if (last === undefined || clock.now() >= last.at + MAX_AGE_MS) {
       const before = last?.read;
-      const read = readEnvironment(client, snapshot).catch(async (error: unknown) => {
+      const readLease = (): Promise<LeaseState> => lease.read(snapshot.namespace, { waits });
+      const read = readEnvironment(client, snapshot, readLease).catch(async (error: unknown) => {
         if (before === undefined) throw error;
         return before;
       });
@@ -73,7 +81,11 @@ export function environmentReader(
   };
 }
 
-async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<EnvironmentRead> {
+async function readEnvironment(
+  client: KubeClient,
+  snapshot: Snapshot,
+  readLease: () => Promise<LeaseState>,
+): Promise<EnvironmentRead> {
   const checked: string[] = [];
   const forbidden: string[] = [];
   const allowed = async <T>(what: string, read: Promise<T>): Promise<T | undefined> => {
@@ -94,16 +106,19 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
     });
     return items.map((object) => ({ kind: type.kind, object }));
   });
-  const [misplaced = [], proxy, metalLb, system, cidrs, lacksSpeakerStatusCrd] = await Promise.all([
-    allowed("resources in other namespaces", Promise.all(elsewhere)),
-    allowed(KUBE_PROXY, client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" })),
-    allowed("MetalLB's controller", findMetalLb(client, snapshot.namespace)),
-    allowed("k3s's ServiceLB", client.list(daemonSets, { namespace: "kube-system" })),
-    allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
-    // List the SpeakerStatuses again to see whether their CRD exists. A snapshot has an empty list
-    // both for a missing CRD and for no objects.
-    client.list(speakerStatuses, { namespace: snapshot.namespace }).then(() => false, isNotFound),
-  ]);
+  const hasController = heraldPodsOf(snapshot.pods, "controller").some(isReady);
+  const [misplaced = [], lease, proxy, metalLb, system, cidrs, lacksSpeakerStatusCrd] =
+    await Promise.all([
+      allowed("resources in other namespaces", Promise.all(elsewhere)),
+      hasController ? allowed(LEASE, readLease()) : undefined,
+      allowed(KUBE_PROXY, client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" })),
+      allowed("MetalLB's controller", findMetalLb(client, snapshot.namespace)),
+      allowed("k3s's ServiceLB", client.list(daemonSets, { namespace: "kube-system" })),
+      allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
+      // List the SpeakerStatuses again to see whether their CRD exists. A snapshot has an empty
+      // list both for a missing CRD and for no objects.
+      client.list(speakerStatuses, { namespace: snapshot.namespace }).then(() => false, isNotFound),
+    ]);
   const webhooks = await allowed(
     "admission webhooks",
     client.list(validatingWebhookConfigurations),
@@ -124,13 +139,17 @@ async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<
       webhookConfigurations: webhooks?.items ?? [],
       lacksSpeakerStatusCrd,
       lacksSpeakers,
+      isLeaseAbandoned: lease === "abandoned",
       admission,
       pools: snapshot.pools,
       networks: { nodes: snapshot.nodes, serviceCidrs: cidrs?.items ?? [] },
     },
     // Without its ConfigMap, kube-proxy wasn't checked. That's normal: k3s has kube-proxy built in,
     // and some CNI plugins replace it.
-    checked: checked.filter((what) => what !== KUBE_PROXY || kubeProxy !== undefined).sort(),
+    checked: checked
+      .filter((what) => what !== KUBE_PROXY || kubeProxy !== undefined)
+      .filter((what) => what !== LEASE || lease !== "unknown")
+      .sort(),
     forbidden: forbidden.sort(),
   };
 }

@@ -9,6 +9,7 @@ import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
 import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { checkNamespace } from "../cluster/check-namespace.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type EnvironmentRead, environmentReader } from "../cluster/read-environment.ts";
 import { OnlyMetalLb } from "../cluster/read-snapshot.ts";
@@ -45,7 +46,8 @@ export const doctorCommand = buildCommand<OverviewFlags, [], CliContext>({
       print(this, flags, { ...result, exitCode: COULD_NOT_FIND_OUT });
       return;
     }
-    const readEnvironment = environmentReader(cluster.client, this.clock);
+    await checkNamespace(cluster);
+    const readEnvironment = environmentReader(cluster.client, this.clock, { waits: !flags.watch });
     await show(cluster, flags, async (view) => {
       const read = await readEnvironment(view.snapshot);
       const report = await selectedReport(cluster, flags, {

@@ -4,7 +4,7 @@
  * can't fool both the speakers and the controller.
  */
 import { setMaxListeners } from "node:events";
-import { createConnection } from "node:net";
+import { createConnection, type Socket } from "node:net";
 import tls from "node:tls";
 import type { Node } from "../../lib/kube/objects.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
@@ -21,7 +21,7 @@ export const COMPARISON_NODES = 3;
  * Time for a kubelet to accept a connection, and to complete its handshake (milliseconds). It
  * leaves time to repeat a lost SYN, which would otherwise look like a blocked port.
  */
-const ACCEPT_MS = 3_000;
+export const ACCEPT_MS = 3_000;
 /**
  * Time between two connections to a silent node, so that one lost packet doesn't count as silence
  * (milliseconds).
@@ -44,19 +44,38 @@ const FIRST_ANSWER_ATTEMPTS = 10;
  */
 const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EACCES"]);
 
+/** A TCP port of a host. */
+export interface Target {
+  readonly host: string;
+  readonly port: number;
+}
+
 /** Calls `onAnswer` if the host accepts or refuses a connection before `signal` aborts. */
-export type TcpProbe = (
-  target: { readonly host: string; readonly port: number },
+export type TcpProbe = (target: Target, signal: AbortSignal, onAnswer: () => void) => void;
+
+/**
+ * The `TcpProbe` that opens real connections.
+ *
+ * @param isProxied whether a proxy has accepted or reset the connection. Only the kubelet's TLS
+ *   handshake is an answer then.
+ */
+export function probeByTcp(
+  target: Target,
   signal: AbortSignal,
   onAnswer: () => void,
-) => void;
-
-/** The `TcpProbe` that opens real connections. */
-export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
+  isProxied: (socket: Socket) => boolean = () => false,
+): void {
   const connect = (onUnreachable: () => void): void => {
     const socket = createConnection({ ...target, signal });
-    socket.on("connect", onAnswer);
+    let isAccepted = false;
+    socket.on("connect", () => {
+      isAccepted = true;
+      if (!isProxied(socket)) return onAnswer();
+      // Nothing is sent over the connection, so any certificate will do.
+      tls.connect({ socket, rejectUnauthorized: false }, onAnswer).on("error", () => {});
+    });
     socket.on("error", ({ code }: NodeJS.ErrnoException) => {
+      if (isAccepted || (code === "ECONNRESET" && isProxied(socket))) return;
       if (code !== undefined && REFUSALS.has(code)) onAnswer();
       if (code === "EHOSTUNREACH") onUnreachable();
     });
@@ -64,10 +83,10 @@ export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
   // EHOSTUNREACH comes from a firewall's rejection, which proves that the host is up, or from an
   // ARP request that failed after 3 s. Only a firewall also rejects a second connection at once.
   connect(() => connect(onAnswer));
-};
+}
 
 /** Whether the host accepts a TCP connection. Never rejects. */
-export type Accepts = (target: Parameters<TcpProbe>[0]) => Promise<boolean>;
+export type Accepts = (target: Target) => Promise<boolean>;
 
 /**
  * Checks whether a kubelet accepts a TCP connection, without causing a line in its log. For that,
@@ -123,7 +142,7 @@ export function addressesOf({ status }: Node): string[] {
 }
 
 /** Where the node's kubelet listens. */
-export function targetsOf(node: Node): { host: string; port: number }[] {
+export function targetsOf(node: Node): Target[] {
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || DEFAULT_KUBELET_PORT;
   return addressesOf(node).map((host) => ({ host, port }));
 }

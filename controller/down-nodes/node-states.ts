@@ -28,7 +28,7 @@ export type NodeStates = ReadonlyMap<string, NodeState>;
 const WHY_NOT_DOWN = {
   noNodeAnswers:
     "no other node answers the controller either. " +
-    "Allow TCP connections from the controller to the kubelet port of all nodes",
+    "Allow TCP connections from the controller to the kubelet port of all nodes, without a proxy",
   answersProbe:
     "either it answers the controller, or a local NetworkPolicy or firewall rejects the probe. " +
     "Check the network between the nodes, and the controller's egress rules",

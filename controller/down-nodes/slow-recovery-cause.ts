@@ -13,7 +13,7 @@ import { reportsOf } from "../../lib/status/down-nodes.ts";
 import { readySpeakersOf } from "../../lib/status/herald-pods.ts";
 import type { SlowRecoveryCause } from "../../lib/status/slow-recovery.ts";
 import { hasOutlivedWriter } from "../../lib/status/speaker-status.ts";
-import { type Accepts, COMPARISON_NODES, targetsOf } from "./kubelet-probe.ts";
+import { type Accepts, COMPARISON_NODES, type Target, targetsOf } from "./kubelet-probe.ts";
 import { listOptional, listOwnPods } from "./workloads.ts";
 
 /**
@@ -47,6 +47,8 @@ const CAUSES = {
 export interface SlowRecoveryCauseOptions {
   readonly client: KubeClient;
   readonly accepts: Accepts;
+  /** Whether a proxy accepts connections in place of a kubelet. Never rejects. */
+  readonly isProxied: (kubelet: Target) => Promise<boolean>;
   /** Herald's own namespace. */
   readonly namespace: string;
   readonly podName: string;
@@ -61,7 +63,7 @@ export interface SlowRecoveryCauseOptions {
 export async function findSlowRecoveryCause(
   options: SlowRecoveryCauseOptions,
 ): Promise<SlowRecoveryCause | undefined> {
-  const { client, namespace, podName, accepts } = options;
+  const { client, namespace, podName } = options;
   const { items: all } = await client.list(nodes, { transform: stripFor(nodes) });
   const ready = all.filter((node) => !isNotReady(node));
   // If the only ready node fails, no controller is left to act.
@@ -82,7 +84,7 @@ export async function findSlowRecoveryCause(
       .map(({ node }) => node),
   ]);
   const others = ready.filter(({ metadata }) => !unsuitable.has(metadata.name));
-  return checkAddresses(ready) ?? (await checkKubelets(others, accepts)) ?? checkRbac(client);
+  return checkAddresses(ready) ?? (await checkKubelets(others, options)) ?? checkRbac(client);
 }
 
 function checkAddresses(ready: readonly Node[]): SlowRecoveryCause | undefined {
@@ -97,14 +99,17 @@ function checkAddresses(ready: readonly Node[]): SlowRecoveryCause | undefined {
 /** Tries the nodes that would be probed for comparison, until enough of them accept. */
 async function checkKubelets(
   others: readonly Node[],
-  accepts: Accepts,
+  { accepts, isProxied }: SlowRecoveryCauseOptions,
 ): Promise<SlowRecoveryCause | undefined> {
   const closed: Node[] = [];
   let open = 0;
   for (const node of others.slice(0, COMPARISON_NODES + 1)) {
-    const results = await Promise.all(targetsOf(node).map((target) => accepts(target)));
-    if (results.includes(true)) open += 1;
-    else closed.push(node);
+    const targets = targetsOf(node);
+    const results = await Promise.all(targets.map((target) => accepts(target)));
+    const accepting = targets[results.indexOf(true)];
+    if (accepting === undefined) closed.push(node);
+    else if (open === 0 && (await isProxied(accepting))) return proxyCause(accepting);
+    else open += 1;
     if (open === NEEDED_NODES) return undefined;
   }
 
@@ -118,6 +123,17 @@ async function checkKubelets(
     nextStep:
       `Allow TCP port ${target.port} from the controller's pods to all nodes, in your firewalls ` +
       `and NetworkPolicies. See ${pageUrl("guides/install.md#open-firewall-ports")}.`,
+  };
+}
+
+function proxyCause({ port }: Target): SlowRecoveryCause {
+  return {
+    message:
+      "A proxy, as in a service mesh, accepts the controller's connections in place of the " +
+      "kubelets, so the controller can't see directly whether a node answers.",
+    nextStep:
+      "Keep the controller out of the mesh, " +
+      `or let the proxy skip the outbound TCP ports ${port} and 9120.`,
   };
 }
 

@@ -38,6 +38,7 @@ const OLD = { message: "An old cause.", nextStep: "An old cure." };
 interface Setup {
   readonly size?: number;
   readonly closed?: readonly number[];
+  readonly isProxied?: boolean;
   readonly notReady?: readonly number[];
   readonly withoutAddress?: readonly number[];
   readonly speakers?: readonly number[];
@@ -83,6 +84,7 @@ class Fixture {
       podName: "own",
       random: seededRandom(1),
       log: { ...silentLogger, warn: note, info: note },
+      isProxied: async () => setup.isProxied === true,
       accepts: async ({ host }) => {
         // The kubelets listen only on IPv4.
         if (host.includes(":")) return false;
@@ -146,6 +148,7 @@ test("doctor warns of a NetworkPolicy that applies only after the first check", 
 
 test.each<[string, Setup, RegExp]>([
   ["the port is closed", { closed: [2, 3] }, /^warning: .*node2 or node3.*TCP port 10250/],
+  ["a proxy accepts each connection", { isProxied: true }, /^warning: .*A proxy.*ports 10250/],
   ["only one other node accepts", { closed: [3] }, /kubelet of node3,/],
   ["the other one of two nodes is closed", { size: 2, closed: [2] }, /kubelet of node2,/],
   ["the nodes for comparison are closed", { size: 6, closed: [2, 3, 4] }, /10250/],

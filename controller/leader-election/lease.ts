@@ -19,12 +19,6 @@ import {
   type ObservedLease,
 } from "./lease-machine.ts";
 
-/**
- * Name of the Lease that decides which replica leads. With another name, an upgrade would have two
- * active replicas.
- */
-export const LEASE_NAME = "herald-controller";
-
 /** The Lease to compete for, this candidate's identity, and the callbacks for the result. */
 export interface LeaderElectorOptions extends KubeDependencies {
   /** Name of the Lease. */

@@ -10,7 +10,7 @@ import {
 } from "../../controller/down-nodes/pod-readiness.ts";
 import { Layer2Addresses } from "../../controller/installation/layer2-addresses.ts";
 import { ensureMemberlistSecret } from "../../controller/installation/memberlist-secret.ts";
-import { LeaderElector, LEASE_NAME } from "../../controller/leader-election/lease.ts";
+import { LeaderElector } from "../../controller/leader-election/lease.ts";
 import { publishCertificate } from "../../controller/webhook/certificate-secret.ts";
 import { originOf } from "../../lib/assignment/assignment-condition.ts";
 import { allocatedFromPoolOf } from "../../lib/config/annotations.ts";
@@ -27,6 +27,7 @@ import {
   type Secret,
   secrets,
   type Service,
+  LEASE_NAME,
 } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log-fake.ts";

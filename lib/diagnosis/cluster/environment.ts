@@ -17,6 +17,8 @@ export interface Environment {
   /** The DaemonSets in kube-system. */
   readonly systemDaemonSets: readonly KubeObject[];
   readonly webhookConfigurations: readonly ValidatingWebhookConfiguration[];
+  /** A controller is Ready, but none renews the Lease. */
+  readonly isLeaseAbandoned?: boolean;
   readonly lacksSpeakerStatusCrd: boolean;
   /** The speakers have neither pods nor a DaemonSet. Undefined if the user may not find out. */
   readonly lacksSpeakers?: boolean | undefined;
