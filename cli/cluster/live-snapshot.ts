@@ -12,6 +12,7 @@ import { type KubeObject, namespaces } from "../../lib/kube/objects.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
+import { isOptional } from "./read-snapshot.ts";
 
 /** While a login takes longer than this, the snapshot counts as out of date. */
 const LOGIN_WITHIN_MS = 10_000;
@@ -122,9 +123,14 @@ function adapt(live: LiveSnapshotOptions): Pick<KubeClient, "list" | "watch" | "
   return {
     list: (type, options) =>
       client.list(type, options).catch(async (error: unknown) => {
+        if (isOptional(type, error)) return { items: [], resourceVersion: MISSING };
         if (!isNotFound(error)) throw error;
         // A proxy that has lost the API server can answer 404 to everything. Then this throws.
-        await client.list(namespaces, listOptionsOf(SNAPSHOT_SOURCES.namespaces, namespace));
+        await client
+          .list(namespaces, listOptionsOf(SNAPSHOT_SOURCES.namespaces, namespace))
+          .catch((refusal: unknown) => {
+            if (!isOptional(namespaces, refusal)) throw refusal;
+          });
         return { items: [], resourceVersion: MISSING };
       }),
     async *watch(type, options) {

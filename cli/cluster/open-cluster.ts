@@ -22,7 +22,8 @@ const REFRESH_MS = 10_000;
 const READING = "Reading the cluster";
 const DISCONNECTED = toned(
   "warning",
-  "The API server doesn't answer, or a login is waiting for you, so this output can be stale.",
+  "The API server doesn't answer or refuses your credentials, or a login is waiting for you, " +
+    "so this output can be stale.",
 );
 const RECONNECTED = "The API server answers again.";
 

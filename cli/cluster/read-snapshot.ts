@@ -15,6 +15,7 @@ import {
   configurationStates,
   deployments,
   namespacedNameOf,
+  namespaces,
   pods,
 } from "../../lib/kube/objects.ts";
 import { DEFAULT_NAMESPACE } from "../../lib/kube/own-namespace.ts";
@@ -84,14 +85,20 @@ export async function readNamespace(
 
 async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {
   const read = (source: SnapshotSource): Promise<readonly unknown[]> =>
-    client
-      .list(source.type, listOptionsOf(source, namespace))
-      .then(({ items }) => items, noneIfUnknown);
+    client.list(source.type, listOptionsOf(source, namespace)).then(
+      ({ items }) => items,
+      (error: unknown) => (isOptional(source.type, error) ? [] : noneIfUnknown(error)),
+    );
   const entries = await Promise.all(
     Object.entries(SNAPSHOT_SOURCES).map(async ([name, source]) => [name, await read(source)]),
   );
   // The cast is safe, because each list has objects of the type that SNAPSHOT_SOURCES names.
   return Object.fromEntries(entries) as SnapshotLists;
+}
+
+/** Whether a snapshot can do without this refused list. The Namespace only adds to one advice. */
+export function isOptional(type: SnapshotSource["type"], error: unknown): boolean {
+  return type === namespaces && isForbidden(error);
 }
 
 /**

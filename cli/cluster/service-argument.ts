@@ -6,6 +6,13 @@ import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { explainUnmanagedService } from "../../lib/diagnosis/view/unmanaged-service.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { keyOf, services } from "../../lib/kube/objects.ts";
+import {
+  formatIpAddress,
+  includesAddress,
+  type IpAddress,
+  tryParseIpAddress,
+} from "../../lib/net/ip-address.ts";
+import { parseIngress } from "../../lib/placement/service-pool.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";
@@ -14,7 +21,7 @@ import { type Cluster, nameCluster } from "./open-cluster.ts";
 
 /** The positional argument that names a Service. Like kubectl, it accepts the prefix "svc/". */
 export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
-  parse: (text) => text.replace(/^(svc|services?)\//, ""),
+  parse: (text) => text.replace(/^(svc|services?)\//, "").replace(/^\[(.+)\]$/, "$1"),
   placeholder: "service",
   brief: "The Service: NAME, svc/NAME, NAMESPACE/NAME, or its address",
   proposeCompletions: serviceNames,
@@ -28,13 +35,12 @@ export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
  */
 export function findServices(argument: string, cluster: Cluster): string[] {
   const { flags, namespace, view } = cluster;
+  const ip = tryParseIpAddress(argument);
+  if (ip !== undefined) return findByAddress(ip, view);
   const key = argument.includes("/") ? argument : `${namespace}/${argument}`;
   const namesakes = [...view.services.keys()].filter((each) => each.endsWith(`/${argument}`));
-  const found = [...view.services.values()]
-    .filter(({ info }) => info.key === key || info.ingress.includes(argument))
-    .map(({ info }) => info.key);
   if (flags.allNamespaces && namesakes.length > 0) return namesakes;
-  if (found.length > 0) return found;
+  if (view.services.has(key)) return [key];
   if (namesakes.length === 0 || exists(key, view)) {
     const problems = reportOf(view).problems.filter((problem) => isAbout(key, problem));
     const fixes = problems.flatMap(({ command }) => command ?? []);
@@ -45,6 +51,22 @@ export function findServices(argument: string, cluster: Cluster): string[] {
   const flagsToTry = namesakes.map((each) => `-n ${each.split("/", 1).join()}`);
   throw new CliError(
     `There is no Service ${key}, but other namespaces have this name. Try ${listOf(flagsToTry)}.`,
+  );
+}
+
+/** Returns the "namespace/name" of each of Herald's Services that has this IP. */
+export function servicesWith(ip: IpAddress, { services: entries }: ClusterView): string[] {
+  return [...entries].flatMap(([key, { info }]) =>
+    includesAddress(parseIngress(info.ingress) ?? [], ip) ? key : [],
+  );
+}
+
+function findByAddress(ip: IpAddress, view: ClusterView): string[] {
+  const found = servicesWith(ip, view);
+  if (found.length > 0) return found;
+  throw new CliError(
+    `No Service of Herald has the IP ${formatIpAddress(ip)}. ` +
+      "To list Services, run 'kubectl herald services -A'.",
   );
 }
 

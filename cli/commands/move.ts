@@ -7,6 +7,7 @@ import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
 import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
+import { checkNamespace } from "../cluster/check-namespace.ts";
 import { handOver, isConfirmed } from "../cluster/hand-over.ts";
 import { type Cluster, nameCluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, serviceArgument } from "../cluster/service-argument.ts";
@@ -33,6 +34,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     nameCluster(cluster);
     const { view } = cluster;
     const key = serviceToMove(wanted, cluster);
+    await checkNamespace(cluster);
     const plan = planMove(view, key, to, flags.pin);
     const finish = (moved: boolean, message: string, commands: readonly string[] = []): void => {
       const exitCode = moved || plan.kind === "done" ? 0 : PROBLEMS_FOUND;

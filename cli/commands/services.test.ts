@@ -65,7 +65,7 @@ test.each([
     "",
     "No Services with a problem found in the namespace default. To list all, add -A.\n",
   ],
-  ["-A --pool other", "", "No Services found.\n"],
+  ["-A --node node3", "", "No Services found.\n"],
   ["--problems -o json", "[]\n", ""],
 ])("an empty list with %s has no sentence on standard output", async (flags, out, err) => {
   expect(await herald(`services ${flags}`)).toEqual({ code: 0, out, err });

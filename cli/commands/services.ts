@@ -8,12 +8,14 @@ import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { splitKey } from "../../lib/kube/objects.ts";
+import { checkNamespace } from "../cluster/check-namespace.ts";
 import { watchCluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
-import type { CliContext } from "../context.ts";
+import { type CliContext, CliError } from "../context.ts";
 import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
-import { nodeNames, poolNames } from "../input/completions.ts";
+import { poolNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";
+import { checkNode, nodeFlag } from "../input/node-argument.ts";
 import { type Row, table } from "../output/blocks.ts";
 import { describeState } from "../output/describe.ts";
 import { isForPrograms, note, print } from "../output/print.ts";
@@ -29,6 +31,9 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
   async func(flags, ...names) {
     const cluster = await openCluster(this, flags);
     const named = new Set(names.flatMap((name) => findServices(name, cluster)));
+    await checkNamespace(cluster, names.length > 0 ? flags.namespace : cluster.namespace);
+    if (flags.node !== undefined) checkNode(flags.node, cluster.view);
+    if (flags.pool !== undefined) checkPool(flags.pool, cluster.view);
     const list = async (view: ClusterView): Promise<ServiceReport[]> => {
       const isSelected =
         names.length > 0
@@ -64,7 +69,7 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
     flags: {
       ...overviewFlags,
       problems: toggle("Show only Services with a problem"),
-      node: optionalText("name", "Show only Services that this node announces", nodeNames),
+      node: nodeFlag("name", "Show only Services that this node announces"),
       pool: optionalText("name", "Show only Services with an address from this pool", poolNames),
     },
     aliases: overviewAliases,
@@ -75,6 +80,11 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
     brief: "List the Services, with address, node, and state",
   },
 });
+
+function checkPool(name: string, { snapshot }: ClusterView): void {
+  if (snapshot.pools.some(({ metadata }) => metadata.name === name)) return;
+  throw new CliError(`There is no pool ${name}. To list pools, run 'kubectl herald status'.`);
+}
 
 function describeNone({ allNamespaces, problems }: ServicesFlags, namespace: string): string {
   const none = problems ? "No Services with a problem found" : "No Services found";

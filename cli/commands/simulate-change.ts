@@ -15,6 +15,7 @@ import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { isForbidden, isNotFound } from "../../lib/kube/client.ts";
 import { type CustomResource, keyOf, namespaces, serviceCidrs } from "../../lib/kube/objects.ts";
+import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, CliError } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
@@ -66,6 +67,10 @@ export const applyCommand = buildCommand<FileFlags & { readonly prune: boolean }
     }
     const cluster = await openCluster(this, flags);
     const { manifests: applied, skipped } = await readManifests(cluster, flags);
+    const createsNamespace = applied.some(
+      ({ list, object }) => list === "namespaces" && object.metadata.name === flags.namespace,
+    );
+    if (!createsNamespace) await checkNamespace(cluster);
     const deleted = flags.prune ? prunedObjects(cluster.view.snapshot, applied) : [];
     const view = await viewFor(cluster, { applied, deleted });
     await printPrediction({ ...cluster, view }, flags, { applied, deleted, skipped });
@@ -104,6 +109,7 @@ export const deleteCommand = buildCommand<FileFlags, string[], CliContext>({
         `Can't find ${listOf(missing.map(nameOf))}. Check the name and the namespace.`,
       );
     }
+    await checkNamespace(cluster);
     await printPrediction({ ...cluster, view }, flags, { ...change, skipped });
   },
   parameters: {

@@ -7,6 +7,7 @@ import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
+import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster, readAgain } from "../cluster/open-cluster.ts";
 import { selectedReport, show } from "../cluster/show.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
@@ -58,6 +59,7 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
   async func(flags) {
     if (flags.wait && flags.watch) throw new CliError("Use either --wait or --watch.");
     const opened = await openCluster(this, flags);
+    await checkNamespace(opened);
     const cluster = flags.wait
       ? { ...opened, view: await waitUntilSettled(opened, flags) }
       : opened;

@@ -16,6 +16,7 @@ import { isNotFound } from "../../lib/kube/client.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus, type LeaderStatus } from "../../lib/status/parse-statuses.ts";
+import { checkNamespace } from "../cluster/check-namespace.ts";
 import {
   type Cluster,
   namespaceFilterOf,
@@ -59,6 +60,7 @@ export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
   async func(flags, ...names) {
     const cluster = await openCluster(this, flags);
     const named = new Set(names.flatMap((name) => findServices(name, cluster)));
+    await checkNamespace(cluster);
     const isNamed = named.size > 0;
     const isSelected = isNamed
       ? (key: string) => named.has(key)

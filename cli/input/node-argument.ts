@@ -1,16 +1,33 @@
 /** The argument that names a node. */
-import type { TypedPositionalParameter } from "@stricli/core";
+import type { TypedFlagParameter, TypedPositionalParameter } from "@stricli/core";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { type CliContext, CliError } from "../context.ts";
 import { nodeNames } from "./completions.ts";
 
+const parse = (text: string): string => text.replace(/^(no|nodes?)\//, "");
+
 /** The positional argument that names a node. Like kubectl, it accepts the prefix "node/". */
 export const nodeArgument: TypedPositionalParameter<string, CliContext> = {
-  parse: (text) => text.replace(/^(no|nodes?)\//, ""),
+  parse,
   placeholder: "node",
   brief: "Name of the node",
   proposeCompletions: nodeNames,
 };
+
+/** An optional flag that names a node, in the same ways as `nodeArgument`. */
+export function nodeFlag(
+  placeholder: string,
+  brief: string,
+): TypedFlagParameter<string | undefined, CliContext> {
+  return {
+    kind: "parsed",
+    parse,
+    optional: true,
+    placeholder,
+    brief,
+    proposeCompletions: nodeNames,
+  };
+}
 
 /**
  * Checks that the node that the user has named exists.
