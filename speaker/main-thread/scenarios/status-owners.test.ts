@@ -91,9 +91,11 @@ test.each([0, 8])(
       api.failNext({ verb: "patch", plural: "speakerstatuses", times: 2 * times, error });
     }
     await cluster.start("node2");
-    cluster.threads.get("node2")?.tell({
+    const [thread, address] = [cluster.threads.get("node2"), "172.20.255.200"];
+    thread?.tell({ kind: "lost", address, reason: "NotFirstInRank" });
+    thread?.tell({
       kind: "leads",
-      address: "172.20.255.200",
+      address,
       sinceUnixMs: Date.UTC(2026, 0, 2),
       reason: "LeaderDead",
       previous: "node1",
