@@ -73,6 +73,26 @@ test.each<[string, Partial<Snapshot>, string[]]>([
   expect(findings).toEqual(expected);
 });
 
+test("doesn't trust a test result that has outlasted the Service's last pod", () => {
+  const speakerStatuses = [reportsDown("node1", "node3"), reportsDown("node2", "node3")];
+  const endpointSlices = [endpoints("a", "node1"), unreadyEndpoints("b", "node3")];
+  const view = viewOf(snapshotWith({ ...TWO, speakerStatuses, endpointSlices }));
+  const { services, problems } = reportOf(view);
+  expect(services.map(({ state }) => state)).toEqual(["reachable", "unreachable"]);
+  expect(findingsOf(problems, view)).toMatchObject([{ severity: "error", reason: "NodeDown" }]);
+});
+
+test("doesn't blame the pod network for a test that may have used a pod that has failed", () => {
+  const ready = endpoints("a", "node1", "node2");
+  const summaryWith = (...endpointSlices: Snapshot["endpointSlices"]): string | undefined =>
+    reportOf(viewOf(snapshotWith({ ...TWO, l2Statuses: [partial], endpointSlices }))).services[0]
+      ?.summary;
+  expect(summaryWith(ready)).toContain("only the pods on the leader");
+  expect(summaryWith(ready, unreadyEndpoints("a", "node3"))).toMatch(
+    /worked\. .*no longer ready\.$/,
+  );
+});
+
 test("has one finding for an error that several speakers report, and points to the pools", () => {
   const outside =
     "configuration error: no pool holds the addresses of default/web, which are still announced";
