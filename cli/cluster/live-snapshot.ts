@@ -29,6 +29,8 @@ export interface LiveSnapshotOptions {
   readonly namespace: string;
   /** Called when an object or `isConnected` has changed. */
   readonly onChange?: () => void;
+  /** Called with the error of each list, watch, or probe that fails. */
+  readonly onError?: (error: unknown) => void;
 }
 
 /** A snapshot that stays up to date. Call `start` and `stop` once each. */
@@ -120,11 +122,15 @@ export class LiveSnapshot {
  */
 function adapt(live: LiveSnapshotOptions): Pick<KubeClient, "list" | "watch" | "probe"> {
   const { client, clock, namespace } = live;
+  const fail = (error: unknown): never => {
+    live.onError?.(error);
+    throw error;
+  };
   return {
     list: (type, options) =>
       client.list(type, options).catch(async (error: unknown) => {
         if (isOptional(type, error)) return { items: [], resourceVersion: MISSING };
-        if (!isNotFound(error)) throw error;
+        if (!isNotFound(error)) fail(error);
         // A proxy that has lost the API server can answer 404 to everything. Then this throws.
         await client
           .list(namespaces, listOptionsOf(SNAPSHOT_SOURCES.namespaces, namespace))
@@ -134,7 +140,11 @@ function adapt(live: LiveSnapshotOptions): Pick<KubeClient, "list" | "watch" | "
         return { items: [], resourceVersion: MISSING };
       }),
     async *watch(type, options) {
-      if (options.resourceVersion !== MISSING) return yield* client.watch(type, options);
+      try {
+        if (options.resourceVersion !== MISSING) return yield* client.watch(type, options);
+      } catch (error) {
+        fail(error);
+      }
       options.onOpen?.();
       await sleep(clock, MISSING_KIND_MS, options.signal);
       // This error makes the informer list again.
@@ -144,7 +154,7 @@ function adapt(live: LiveSnapshotOptions): Pick<KubeClient, "list" | "watch" | "
       new Promise((resolve, reject) => {
         const timer = clock.after(LOGIN_WITHIN_MS, () => reject(new Error("a login is waiting")));
         const probed = client.probe(timeoutMs).finally(() => timer.cancel());
-        probed.then(resolve, reject);
+        probed.catch(fail).then(resolve, reject);
       }),
   };
 }

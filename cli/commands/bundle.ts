@@ -31,7 +31,7 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
     const snapshot = shareableSnapshot(read);
     const view = viewOf(snapshot);
     const report = reportOf(view);
-    const { namespace, at, ...objects } = snapshot;
+    const { namespace, at, unplugged: _unplugged, ...objects } = snapshot;
     const unread: UnreadFile[] = [];
     const allEvents = await readEvents(client, namespace).catch((error: unknown) => {
       if (!isForbidden(error)) throw error;

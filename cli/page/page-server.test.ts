@@ -79,10 +79,10 @@ test("serves the details of a Service only with the key", async () => {
   expect((await get("/service?name=a%2Fb", {})).status).toBe(401);
 });
 
-test("ends the wait for a new report after 10 seconds", async () => {
+test("ends the wait for a new report after 2 seconds, as a heartbeat", async () => {
   const next = get("/report", { ...withKey(), "if-none-match": '"1"' });
   await vi.waitUntil(() => wake, 10_000);
-  await clock.advance(10_000);
+  await clock.advance(2_000);
   expect((await next).status).toBe(304);
 });
 

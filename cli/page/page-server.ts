@@ -55,10 +55,10 @@ const HOST = "127.0.0.1";
  */
 const LOCAL_HOST_HEADER = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 /**
- * Longest time that a request waits for a new report (milliseconds). It must stay well below the 60
- * seconds after which the page gives up on a request.
+ * Longest time that a request waits for a new report (milliseconds). The response is the page's
+ * heartbeat, so this must stay well below the 7 seconds after which the page counts as offline.
  */
-const LONG_POLL_MS = 10_000;
+const LONG_POLL_MS = 2_000;
 const PAGE = `<!doctype html>
 <html lang="en">
   <meta charset="utf-8">

@@ -1,6 +1,6 @@
 /** The live page in a real browser, used as a person uses it. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,35 +21,47 @@ const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, ArrowRight: 39, "/": 191 } as
 export class LivePage {
   readonly #browser: Browser;
   readonly #stopServer: () => Promise<unknown>;
+  /** The process of `kubectl herald ui`. Undefined if the server is in this process. */
+  readonly plugin: ChildProcess | undefined;
 
-  private constructor(browser: Browser, stopServer: () => Promise<unknown>) {
+  private constructor(browser: Browser, stopServer: () => Promise<unknown>, plugin?: ChildProcess) {
     this.#browser = browser;
     this.#stopServer = stopServer;
+    this.plugin = plugin;
   }
 
   /** Runs `kubectl herald ui` on the control host of a lab, and opens its page there. */
-  static async open(lab: Lab): Promise<LivePage> {
-    const namespace = lab.namespace(CONTROL_HOST);
+  static open(lab: Lab): Promise<LivePage> {
     const program = join(process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist"), "kubectl-herald");
-    const command = spawn(
-      "nsenter",
-      nsenterArgv(namespace, [
-        NODE,
-        program,
-        "ui",
-        `--kubeconfig=${labFolder(lab.name).kubeconfig}`,
-      ]),
-      { stdio: ["ignore", "pipe", "inherit"] },
-    );
-    const [output] = (await once(command.stdout, "data", {
+    const { kubeconfig } = labFolder(lab.name);
+    return LivePage.openPlugin({ program, kubeconfig }, lab.namespace(CONTROL_HOST));
+  }
+
+  /**
+   * Runs `ui` of a built plugin, and opens its page.
+   *
+   * @param namespace the full name of a network namespace; by default, this process's
+   */
+  static async openPlugin(
+    { program, kubeconfig }: { readonly program: string; readonly kubeconfig: string },
+    namespace?: string,
+  ): Promise<LivePage> {
+    const argv = [NODE, program, "ui", `--kubeconfig=${kubeconfig}`];
+    const [file = "", ...args] =
+      namespace === undefined ? argv : ["nsenter", ...nsenterArgv(namespace, argv)];
+    const plugin = spawn(file, args, { stdio: ["ignore", "pipe", "inherit"] });
+    const ended = once(plugin, "exit");
+    const [output] = (await once(plugin.stdout, "data", {
       signal: AbortSignal.timeout(60_000),
     })) as [Buffer];
     const url = /http:\S+/.exec(output.toString())?.[0];
     if (url === undefined) throw new Error(`kubectl herald ui printed no address: ${output}`);
-    return new LivePage(await Browser.open(namespace, url), () => {
-      command.kill();
-      return once(command, "exit");
-    });
+    const stop = (): Promise<unknown> => {
+      // Unlike SIGTERM, this also ends a suspended process.
+      plugin.kill("SIGKILL");
+      return ended;
+    };
+    return new LivePage(await Browser.open(namespace, url), stop, plugin);
   }
 
   /** Opens the page of a server in this process. `close` also closes the server. */
@@ -67,10 +79,18 @@ export class LivePage {
 
   /** The text of the problems, with everything unfolded. */
   async problems(): Promise<string> {
-    await this.evaluate(`{
-      document.querySelectorAll(".problems .more").forEach((button) => button.click());
-      document.querySelectorAll(".problems details").forEach((details) => (details.open = true));
-    }`);
+    await eventually(
+      async () => {
+        const clicked = await this.evaluate(`{
+          document.querySelectorAll(".problems details").forEach((each) => (each.open = true));
+          [...document.querySelectorAll(".problems .more")]
+            .filter(({ textContent }) => textContent.includes("more"))
+            .map((button) => button.click()).length;
+        }`);
+        assert.equal(clicked, 0);
+      },
+      { ...WITHIN, what: "all problems to be shown" },
+    );
     return this.text(".problems");
   }
 

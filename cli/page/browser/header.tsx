@@ -1,23 +1,30 @@
 /** The top of the page: the name of the cluster, the search, and its state in one line. */
 import type { JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useContext, useEffect, useRef } from "preact/hooks";
 import { TEST_SCOPE } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
-import { describeProblem, incidentForHeadline, summaryOf, type Tone } from "../model/summary.ts";
+import {
+  describeProblem,
+  incidentForHeadline,
+  type Summary,
+  summaryOf,
+  type Tone,
+} from "../model/summary.ts";
 import { Icon } from "./icons.tsx";
-import { Time, useNow } from "./layout.tsx";
+import { OfflineContext, Time, timeText, Unbroken, useNow } from "./layout.tsx";
 
 interface TopBarProps {
   readonly cluster: string;
   readonly server: string;
-  readonly isLive: boolean;
   readonly query: string;
   readonly onQuery: (query: string) => void;
+  readonly onEnter: () => void;
 }
 
 /** The bar with the cluster's name and server, the search field, and whether the page is live. */
-export function TopBar({ cluster, server, isLive, query, onQuery }: TopBarProps): JSX.Element {
+export function TopBar({ cluster, server, query, onQuery, onEnter }: TopBarProps): JSX.Element {
+  const isLive = useContext(OfflineContext) === undefined;
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
     const focusOnSlash = (event: KeyboardEvent): void => {
@@ -28,13 +35,26 @@ export function TopBar({ cluster, server, isLive, query, onQuery }: TopBarProps)
     addEventListener("keydown", focusOnSlash);
     return () => removeEventListener("keydown", focusOnSlash);
   }, []);
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.key === "Enter") {
+      event.preventDefault();
+      onEnter();
+    } else if (event.key === "Escape" && query !== "") {
+      // The next Escape closes the panel.
+      event.stopPropagation();
+      onQuery("");
+    }
+  };
   return (
     <header class="top-bar">
       <span class="logo">
         <Icon name="herald" />
       </span>
       <h1>
-        Herald <span>{cluster}</span> <span title="API server">{server}</span>
+        Herald <span>{cluster}</span>{" "}
+        <span title="API server">
+          <Unbroken text={server} />
+        </span>
       </h1>
       <label class="search">
         <Icon name="search" />
@@ -45,6 +65,7 @@ export function TopBar({ cluster, server, isLive, query, onQuery }: TopBarProps)
           aria-label="Search"
           value={query}
           onInput={({ currentTarget }) => onQuery(currentTarget.value)}
+          onKeyDown={onKeyDown}
         />
         <kbd aria-hidden="true">/</kbd>
       </label>
@@ -53,24 +74,33 @@ export function TopBar({ cluster, server, isLive, query, onQuery }: TopBarProps)
   );
 }
 
-interface HeadlineProps {
-  readonly report: PageReport;
-  /** Why the report may be out of date. Undefined while the page is live. */
-  readonly alert: string | undefined;
-}
-
-/** The banner that sums up the cluster's state. It also sets the browser tab's title and icon. */
-export function Headline({ report, alert }: HeadlineProps): JSX.Element {
-  const { problems, cluster } = report;
-  const summary = summaryOf(report);
-  const tone = alert === undefined ? summary.tone : "error";
-  const tab = `${problems.length === 0 ? "" : `(${problems.length}) `}${cluster} - Herald`;
+/**
+ * The banner that sums up the cluster's state, or says that the page isn't live. It also sets the
+ * browser tab's title and icon.
+ */
+export function Headline({ report }: { readonly report: PageReport }): JSX.Element {
+  const { problems, cluster, notChecked = [] } = report;
+  const offline = useContext(OfflineContext);
+  const count = problems.length === 0 ? "" : `(${problems.length}) `;
+  const since = offline && timeText(offline.since);
+  const { tone, title }: Summary =
+    since === undefined
+      ? summaryOf(report)
+      : { tone: "error", title: `This page isn't live. It shows the state of ${since}.` };
+  const tab = `${since === undefined ? count : `Offline since ${since} - `}${cluster} - Herald`;
   useEffect(() => showInTab(tab, tone), [tab, tone]);
   return (
-    <div class={`headline ${tone}`} role="status">
-      <Icon name={tone} />
-      <strong>{alert === undefined ? summary.title : "This page isn't live."}</strong>
-      <p>{alert ?? <LatestNews report={report} />}</p>
+    <div class="banner">
+      <div class={`headline ${tone}`} role="status">
+        <Icon name={tone} />
+        <strong>{title}</strong>
+        <p>{offline?.why ?? <LatestNews report={report} />}</p>
+        {offline === undefined && notChecked.length > 0 && (
+          <p class="muted">
+            Not checked, because you lack the RBAC permission: {listOf(notChecked)}.
+          </p>
+        )}
+      </div>
     </div>
   );
 }
@@ -87,7 +117,7 @@ function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
   const incident = incidentForHeadline(report);
   if (incident === undefined || now - Date.parse(incident.at) > NEWS_MS) {
     const [worst] = report.problems;
-    return <>{worst === undefined ? describeSize(report) : describeProblem(worst)}</>;
+    return <Unbroken text={worst === undefined ? describeSize(report) : describeProblem(worst)} />;
   }
   const { at, message } = incident;
   return (

@@ -1,7 +1,11 @@
 /** Building blocks that all parts of the page share. */
-import type { ComponentChildren, JSX } from "preact";
+import { type ComponentChildren, createContext, type JSX } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
+import type { Offline } from "../model/page-report.ts";
 import { SelectContext, type Selection } from "./selection.ts";
+
+/** The Preact context that says why the page isn't live. Undefined while it is. */
+export const OfflineContext = createContext<Offline | undefined>(undefined);
 
 interface CardProps {
   readonly title: string;
@@ -29,7 +33,7 @@ const MORE = 100;
 
 /**
  * A hook that shortens a long list. Returns the items to show, at first `count` of them, and a
- * "Show more" button if any are hidden.
+ * "Show more" button if there are more. At the end it reads "Show fewer", so it keeps the focus.
  */
 export function useShowMore<T>(
   items: readonly T[],
@@ -37,9 +41,15 @@ export function useShowMore<T>(
 ): [readonly T[], ComponentChildren] {
   const [limit, setLimit] = useState(count);
   const hidden = items.length - limit;
-  const button = hidden > 0 && (
-    <button type="button" class="link more" onClick={() => setLimit(limit + MORE)}>
-      {hidden > MORE ? `Show ${MORE} more of ${formatCount(hidden)}` : `Show ${hidden} more`}
+  const showMore =
+    hidden > MORE ? `Show ${MORE} more of ${formatCount(hidden)}` : `Show ${hidden} more`;
+  const button = items.length > count && (
+    <button
+      type="button"
+      class="link more"
+      onClick={() => setLimit(hidden > 0 ? limit + MORE : count)}
+    >
+      {hidden > 0 ? showMore : "Show fewer"}
     </button>
   );
   return [items.slice(0, limit), button];
@@ -51,12 +61,32 @@ interface LinkProps extends Selection {
 }
 
 /** A link that selects a Service, a node, or a router, which opens its details. */
-export function Link({ kind, name, children = name }: LinkProps): JSX.Element {
+export function Link({ kind, name, children = <Unbroken text={name} /> }: LinkProps): JSX.Element {
   const select = useContext(SelectContext);
   return (
     <button type="button" class="link" onClick={() => select({ kind, name })}>
       {children}
     </button>
+  );
+}
+
+/** Matches an IPv4 or IPv6 address, with its prefix length if it has one. */
+const IP = /((?:\d+(?:\.\d+){3}|(?:[\da-f]{0,4}:){2,7}[\da-f]{0,4})(?:\/\d+)?)/i;
+
+/** Shows a text whose lines never end inside an IP, where they would show another valid IP. */
+export function Unbroken({ text }: { readonly text: string }): JSX.Element {
+  return (
+    <>
+      {text.split(IP).map((part, index) =>
+        index % 2 === 0 ? (
+          part
+        ) : (
+          <span key={index} class="ip">
+            {part}
+          </span>
+        ),
+      )}
+    </>
   );
 }
 
@@ -82,25 +112,29 @@ export function DescriptionList({
 
 /** Shows a timestamp as the time of day, or as the date if it's more than a day ago. */
 export function Time({ at }: { readonly at: string }): JSX.Element {
+  return <time dateTime={at}>{timeText(at)}</time>;
+}
+
+/** The text of `Time`. It's empty if the timestamp (RFC 3339) is invalid. */
+export function timeText(at: string): string {
   const time = new Date(at);
+  if (Number.isNaN(time.getTime())) return "";
   const isRecent = Date.now() - time.getTime() < 24 * 3_600_000;
-  const text = isRecent
-    ? time.toLocaleTimeString([], { hourCycle: "h23" })
-    : time.toLocaleDateString();
-  return <time dateTime={at}>{Number.isNaN(time.getTime()) ? "" : text}</time>;
+  return isRecent ? time.toLocaleTimeString([], { hourCycle: "h23" }) : time.toLocaleDateString();
 }
 
 /**
  * A hook that returns the current time (Unix milliseconds), and renders the component again every
- * few seconds.
+ * few seconds. The time stands still while the page isn't live.
  */
 export function useNow(): number {
+  const offline = useContext(OfflineContext);
   const [, setTick] = useState(0);
   useEffect(() => {
     const timer = setInterval(() => setTick((tick) => tick + 1), 5_000);
     return () => clearInterval(timer);
   }, []);
-  return Date.now();
+  return offline === undefined ? Date.now() : Date.parse(offline.since);
 }
 
 /** Formats a number with thousands separators, such as "1,200". */

@@ -2,36 +2,17 @@
  * The parts of the page that only the playground, a demo cluster, has: a power button for each
  * node, and the chart of a client's requests.
  */
-import { type ComponentChildren, createContext, type JSX } from "preact";
+import type { JSX } from "preact";
 import { useContext, useState } from "preact/hooks";
+import type { MapNode } from "../model/page-report.ts";
 import type { RequestBucket } from "../model/playground.ts";
 import { BAR_MS, barsOf, outagesToLabel, middleOf, outagesOf, totalOf } from "../model/requests.ts";
 import { Icon } from "./icons.tsx";
-import { Card, formatCount } from "./layout.tsx";
-import { type RemotePlayground, usePlayground } from "./server.ts";
-
-const State = createContext<RemotePlayground>({
-  unplugged: [],
-  requests: [],
-  setPower: () => Promise.resolve(),
-});
-
-/**
- * Provides the playground's state. It changes several times per second, so only the plugs and the
- * chart subscribe to it, and not the whole page.
- */
-export function PlaygroundProvider({
-  children,
-}: {
-  readonly children: ComponentChildren;
-}): JSX.Element {
-  return <State value={usePlayground()}>{children}</State>;
-}
+import { Card, formatCount, OfflineContext } from "./layout.tsx";
+import { setPower, useRequests } from "./server.ts";
 
 /** The button that turns the power of a node off or on. */
-export function Plug({ node }: { readonly node: string }): JSX.Element {
-  const { unplugged, setPower } = useContext(State);
-  const isUnplugged = unplugged.includes(node);
+export function Plug({ node: { name, isUnplugged } }: { readonly node: MapNode }): JSX.Element {
   /** The button's text while the node is being stopped or started. */
   const [progress, setProgress] = useState<string>();
   const isBusy = progress !== undefined;
@@ -41,7 +22,7 @@ export function Plug({ node }: { readonly node: string }): JSX.Element {
     if (isBusy) return;
     setProgress(isUnplugged ? "Starting..." : "Pulling...");
     setFailure(undefined);
-    setPower(node, isUnplugged)
+    setPower(name, isUnplugged)
       .catch((error: Error) => setFailure(error.message))
       .finally(() => setProgress(undefined));
   };
@@ -52,7 +33,7 @@ export function Plug({ node }: { readonly node: string }): JSX.Element {
         type="button"
         class={isUnplugged ? "button primary" : "button"}
         aria-disabled={isBusy}
-        aria-description={node}
+        aria-description={name}
         onClick={toggle}
       >
         <Icon name="plug" />
@@ -74,7 +55,7 @@ const LABEL_MS = 10_000;
  * each outage.
  */
 export function RequestChart(): JSX.Element {
-  const { requests } = useContext(State);
+  const requests = useRequests(useContext(OfflineContext) === undefined);
   const start = (requests.at(-1)?.at ?? 0) + BAR_MS - WINDOW_MS;
   const buckets = requests.filter(({ at }) => at >= start);
   const { ok, failed } = totalOf(buckets);

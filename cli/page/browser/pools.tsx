@@ -2,12 +2,13 @@
 import type { JSX } from "preact";
 import type { PoolReport, PoolUse } from "../../../lib/diagnosis/reports/pool-report.ts";
 import { listOf } from "../../../lib/diagnosis/wording.ts";
-import { Card, formatCount, useShowMore } from "./layout.tsx";
+import type { MapPool } from "../model/page-report.ts";
+import { Card, formatCount, Unbroken, useShowMore } from "./layout.tsx";
 
 const NEARLY_FULL = 0.9;
 
 /** The card with the usage of each IPAddressPool, the fullest pool first. */
-export function Pools({ pools }: { readonly pools: readonly PoolReport[] }): JSX.Element {
+export function Pools({ pools }: { readonly pools: readonly MapPool[] }): JSX.Element {
   const [shown, more] = useShowMore(
     pools.toSorted((a, b) => shareOfPool(b) - shareOfPool(a)),
     6,
@@ -33,18 +34,21 @@ export function Pools({ pools }: { readonly pools: readonly PoolReport[] }): JSX
  * Shows one pool, with a bar for each IP family, because a shared bar would hide that IPv4 has run
  * out.
  */
-function Pool({ pool }: { readonly pool: PoolReport }): JSX.Element {
-  const { name, addresses, ipv4, ipv6, l2Advertisements, bgpAdvertisements } = pool;
+function Pool({ pool }: { readonly pool: MapPool }): JSX.Element {
+  const { name, isInvalid, addresses, ipv4, ipv6, l2Advertisements, bgpAdvertisements } = pool;
   return (
     <li>
       <p>
         <strong>{name}</strong>
+        {isInvalid && <span class="tag error">Invalid</span>}
         {l2Advertisements.length > 0 && <span class="tag layer2">Layer 2</span>}
         {bgpAdvertisements.length > 0 && <span class="tag bgp">BGP</span>}
       </p>
-      <code class="muted">{listOf(addresses)}</code>
-      <Bar pool={name} family="IPv4" use={ipv4} />
-      <Bar pool={name} family="IPv6" use={ipv6} />
+      <code class="muted">
+        <Unbroken text={listOf(addresses)} />
+      </code>
+      {!isInvalid && <Bar pool={name} family="IPv4" use={ipv4} />}
+      {!isInvalid && <Bar pool={name} family="IPv6" use={ipv6} />}
     </li>
   );
 }

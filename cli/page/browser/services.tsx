@@ -2,28 +2,27 @@
 import type { JSX } from "preact";
 import { countOf } from "../../../lib/diagnosis/wording.ts";
 import type { MapService } from "../model/page-report.ts";
-import { toneOfService } from "../model/summary.ts";
-import { Card, formatCount, Link, useShowMore } from "./layout.tsx";
+import { STATE_LABELS, toneOfService } from "../model/summary.ts";
+import { Card, formatCount, Link, Unbroken, useShowMore } from "./layout.tsx";
 
-const STATES = {
-  reachable: "Reachable",
-  untested: "Not tested",
-  uncertain: "Uncertain",
-  degraded: "Degraded",
-  unreachable: "Unreachable",
-  starting: "Starting",
-  pending: "No address",
-} as const;
 const ORDER = { error: 0, warning: 1, good: 2 } as const;
 
 interface ServicesProps {
   /** The Services that match the search. */
   readonly services: readonly MapService[];
   readonly total: number;
+  /** The number of Services that the search leaves out, because it has an exact match. */
+  readonly partialMatches: number;
+  readonly onShowPartial: () => void;
 }
 
 /** The card with the table of the Services that match the search. */
-export function Services({ services, total }: ServicesProps): JSX.Element {
+export function Services({
+  services,
+  total,
+  partialMatches,
+  onShowPartial,
+}: ServicesProps): JSX.Element {
   const sorted = services.toSorted(
     (a, b) => ORDER[a.severity ?? "good"] - ORDER[b.severity ?? "good"],
   );
@@ -52,6 +51,11 @@ export function Services({ services, total }: ServicesProps): JSX.Element {
         </table>
       )}
       {more}
+      {partialMatches > 0 && (
+        <button type="button" class="link more partial" onClick={onShowPartial}>
+          Add {countOf(partialMatches, "Service")} with a partial match
+        </button>
+      )}
     </Card>
   );
 }
@@ -77,7 +81,11 @@ function Row({ service }: { readonly service: MapService }): JSX.Element {
       </td>
       <td>{pool}</td>
       <td>
-        {leader !== undefined && <span class="tag layer2">{leader}</span>}{" "}
+        {leader !== undefined && (
+          <span class="tag layer2">
+            <Unbroken text={leader} />
+          </span>
+        )}{" "}
         {bgpNodes.length > 0 && (
           <span class="tag bgp">BGP, {countOf(bgpNodes.length, "node")}</span>
         )}
@@ -88,5 +96,5 @@ function Row({ service }: { readonly service: MapService }): JSX.Element {
 
 /** Shows the state of a Service, such as "Reachable", in its color. */
 export function ServiceState({ service }: { readonly service: MapService }): JSX.Element {
-  return <span class={`state ${toneOfService(service)}`}>{STATES[service.state]}</span>;
+  return <span class={`state ${toneOfService(service)}`}>{STATE_LABELS[service.state]}</span>;
 }

@@ -1,10 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { node, pod, service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import {
+  node,
+  pod,
+  service,
+  unreadyEndpoints,
+} from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { viewOf } from "../../../lib/diagnosis/view/cluster-view.ts";
 import { fakeCluster } from "../cluster-fake.ts";
 import { type PageReport, pageReportOf } from "./page-report.ts";
-import { search } from "./placement.ts";
+import { search } from "./search.ts";
 import { serviceDetailsOf } from "./service-details.ts";
 import { describeProblem, incidentForHeadline, summaryOf } from "./summary.ts";
 import { podWiresOf, uplinksOf } from "./wiring.ts";
@@ -16,7 +21,6 @@ function reportOf(snapshot: Snapshot): PageReport {
   return pageReportOf(viewOf(snapshot), {
     cluster: "lab",
     server: "",
-    isConnected: true,
     isPlayground: false,
   });
 }
@@ -24,16 +28,20 @@ function reportOf(snapshot: Snapshot): PageReport {
 describe("the summary", () => {
   test.each([
     ["good", "4 of 5 Services are reachable and 1 is not tested.", healthy],
-    ["warning", "node1 is down. 4 of 5 Services are reachable and 1 is not tested.", failed],
+    [
+      "warning",
+      "node1 is down. 4 of 5 Services are reachable and 1 is not tested. 1 warning found.",
+      failed,
+    ],
     [
       "error",
-      "1 of 6 Services has an error.",
+      "1 of 6 Services has an error. 1 error found.",
       { ...healthy, services: [...healthy.services, service("new")] },
     ],
     // These Services have pods on the down node that still count as ready.
     [
       "error",
-      "5 of 5 Services have an error. node1 is down.",
+      "5 of 5 Services have an error. node1 is down. 1 error found.",
       { ...failed, endpointSlices: healthy.endpointSlices },
     ],
   ])("is %s: %s", (tone, title, snapshot) => {
@@ -42,11 +50,8 @@ describe("the summary", () => {
 
   test.each([
     ["there is no error", true, failed],
-    [
-      "the failed node causes the errors",
-      true,
-      { ...failed, endpointSlices: healthy.endpointSlices },
-    ],
+    ["the failed node causes errors", false, { ...failed, endpointSlices: healthy.endpointSlices }],
+    ["a Service has no pods", false, { ...failed, endpointSlices: [unreadyEndpoints("web")] }],
     ["a Service has no IP", false, { ...failed, services: [...failed.services, service("new")] }],
   ])("if %s, shows a failover: %s", (_, isShown, snapshot) => {
     const report = reportOf(snapshot);
@@ -91,6 +96,19 @@ test("shows a node as down if only Kubernetes knows it", () => {
   ]);
 });
 
+test("shows nodes without power as down, and agrees with doctor once Kubernetes knows", () => {
+  const names = ["node1", "node2", "node3"];
+  const unplugged = new Map(names.map((name) => [name, healthy.at]));
+  const early = reportOf({ ...healthy, unplugged });
+  expect(early.nodes.map(({ isDown }) => isDown)).toEqual([true, true, true]);
+  expect(early.problems).toMatchObject([{ severity: "error", reason: "NodeDown" }]);
+
+  const nodes = names.map((name) => node(name, {}, { Ready: "Unknown" }));
+  const late = { ...healthy, nodes, pods: names.map((name) => pod("speaker", name, "Unknown")) };
+  expect(reportOf({ ...late, unplugged }).problems).toEqual(reportOf(late).problems);
+  expect(JSON.stringify(reportOf(late))).not.toContain("keep working");
+});
+
 test("shows a router that has no session yet", () => {
   expect(reportOf({ ...healthy, bgpSessions: [] }).routers[0]).toEqual({
     name: "192.168.0.1",
@@ -122,6 +140,12 @@ test.each([
   ["node2", ["default/ingress", "default/shop"], ["node2"]],
   ["node1 office", ["default/grafana", "default/web"], ["node1"]],
   ["nothing", [], []],
+  ["not tested", ["default/ingress"], ["node1", "node2", "node3"]],
+  ["not te", ["default/ingress"], ["node1", "node2", "node3"]],
+  ["unreach", [], []],
+  ["layer 2 node3", ["default/postgres"], ["node3"]],
+  ["192.168.0.12", ["default/ingress", "default/shop"], ["node2"]],
+  ["tor-a", ["default/ingress"], ["node1", "node2", "node3"]],
 ])("searches for %s", (query, services, nodes) => {
   const found = search(reportOf(healthy), query);
   expect(found.services.map(({ name }) => name)).toEqual(services);

@@ -4,10 +4,11 @@ import type { NodeReport } from "../../../lib/diagnosis/reports/node-report.ts";
 import type { PoolReport } from "../../../lib/diagnosis/reports/pool-report.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 import { type ClusterReport, reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
+import { type Finding, findingsOf } from "../../../lib/diagnosis/summary/findings.ts";
 import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
 import { timelineOf } from "../../../lib/diagnosis/view/timeline.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
-import { type Incident, incidentsOf } from "./incidents.ts";
+import { type Incident, incidentsOf, shortName } from "./incidents.ts";
 import { compareNaturally, type Router, routersOf } from "./routers.ts";
 
 /** The state of the whole cluster, as the server sends it to the browser in JSON. */
@@ -16,20 +17,36 @@ export interface PageReport {
   readonly cluster: string;
   /** The URL of the API server. */
   readonly server: string;
-  /** Whether the API server answers. If not, the report may be out of date. */
-  readonly isConnected: boolean;
+  /** Set while the report may be out of date, because the watches don't work. */
+  readonly offline?: Offline | undefined;
+  /** The checks that were skipped, because the user lacks an RBAC permission. */
+  readonly notChecked?: readonly string[];
   /** Whether the cluster is the playground, a demo in which the user can turn nodes off and on. */
   readonly isPlayground: boolean;
-  /** Everything that is wrong, with errors before warnings. */
-  readonly problems: readonly Problem[];
+  /** What `doctor` prints: one finding for each cause, with errors before warnings. */
+  readonly problems: readonly Finding[];
   readonly singleNodeServices: ClusterReport["singleNodeServices"];
   readonly routers: readonly Router[];
   /** The nodes in natural order: node2 comes before node10. */
   readonly nodes: readonly MapNode[];
   readonly services: readonly MapService[];
-  readonly pools: readonly PoolReport[];
+  readonly pools: readonly MapPool[];
   /** The recent failovers and handovers, the newest first. */
   readonly incidents: readonly Incident[];
+}
+
+/** Why the page isn't live, and since when. */
+export interface Offline {
+  /** What happened and what to do, as sentences. */
+  readonly why: string;
+  /** RFC 3339. */
+  readonly since: string;
+}
+
+/** What the page shows about a pool. */
+export interface MapPool extends PoolReport {
+  /** Whether the pool has an error. Its counters are then those of its last valid version. */
+  readonly isInvalid: boolean;
 }
 
 /** What the page's map shows about a node. */
@@ -37,6 +54,8 @@ export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" |
   /** The node's InternalIP. */
   readonly address: string | undefined;
   readonly isDown: boolean;
+  /** Whether the user of the playground has turned the node off. */
+  readonly isUnplugged: boolean;
   /** When the speakers found that the node is down (RFC 3339). */
   readonly downSince?: string;
   /** Whether one of the node's BGP sessions isn't established. */
@@ -49,6 +68,8 @@ export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" |
 export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "state" | "health"> {
   /** "namespace/name". */
   readonly name: string;
+  /** Whether a Service in another namespace has the same name. */
+  readonly hasNamesake: boolean;
   /** The node that answers ARP and NDP. */
   readonly leader?: string;
   /** The nodes that are up, and have a session with a router that gets the route. */
@@ -60,7 +81,7 @@ export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "
 /** Diagnoses the cluster, and arranges the result for the page. */
 export function pageReportOf(
   view: ClusterView,
-  connection: Pick<PageReport, "cluster" | "server" | "isConnected" | "isPlayground">,
+  connection: Pick<PageReport, "cluster" | "server" | "offline" | "notChecked" | "isPlayground">,
 ): PageReport {
   const report = reportOf(view);
   const nodes = nodesOf(report, view);
@@ -68,12 +89,17 @@ export function pageReportOf(
   const routers = routersOf(view.cluster.parts, down);
   return {
     ...connection,
-    problems: report.problems,
+    problems: findingsOf(report.problems, view),
     singleNodeServices: report.singleNodeServices,
     routers,
     nodes,
     services: servicesOf(report, routers),
-    pools: report.pools,
+    pools: report.pools.map((pool) => ({
+      ...pool,
+      isInvalid: view.errors.some(
+        ({ kind, name }) => kind === "IPAddressPool" && name === pool.name,
+      ),
+    })),
     incidents: incidentsOf(timelineOf(view.moves)),
   };
 }
@@ -99,6 +125,7 @@ function nodesOf({ nodes, sessions }: ClusterReport, { snapshot }: ClusterView):
       // SpeakerStatus. So a node also counts as down if Kubernetes says that neither the node nor
       // its speaker is ready.
       isDown: down !== undefined || (!ready && speaker !== "ready"),
+      isUnplugged: snapshot.unplugged?.has(name) === true,
       hasBrokenSession: broken.has(name),
       command: shell`kubectl herald simulate drain ${name}`,
       ...(down === undefined ? {} : { downSince: down.since }),
@@ -116,12 +143,14 @@ function servicesOf(
       .toReversed()
       .map(({ subject, severity }) => [`${subject.namespace}/${subject.name}`, severity]),
   );
+  const byName = Map.groupBy(services, ({ service }) => shortName(service));
   const isDelivered = deliveryCheck(routers);
   return services.map(
     ({ service: name, addresses, pool, state, health, layer2, bgp, lostPods, staleRoutes }) => {
       const severity = (lostPods ?? staleRoutes) === undefined ? severities.get(name) : "error";
       return {
         name,
+        hasNamesake: byName.get(shortName(name))?.length !== 1,
         addresses,
         state,
         health,

@@ -2,7 +2,6 @@
  * The details of one Service. The page requests them only for the selected Service, because
  * computing and sending them for thousands would take too long.
  */
-import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { backupOf } from "../../../lib/diagnosis/reports/backup-report.ts";
 import { problemsOfService } from "../../../lib/diagnosis/reports/problems-of-service.ts";
 import {
@@ -10,6 +9,7 @@ import {
   type ServiceReport,
 } from "../../../lib/diagnosis/reports/service-report.ts";
 import { reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
+import { type Finding, findingsOf } from "../../../lib/diagnosis/summary/findings.ts";
 import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
 import { splitKey } from "../../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
@@ -17,8 +17,8 @@ import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 
 /** What the page's side panel shows about the selected Service. */
 export interface ServiceDetails extends ServiceReport {
-  /** What `doctor` reports about the Service, and about the objects that the Service depends on. */
-  readonly problems: readonly Problem[];
+  /** What `explain` reports about the Service, and about the objects that it depends on. */
+  readonly problems: readonly Finding[];
   /** The Service's ports, each in the form "80/TCP". */
   readonly ports: readonly string[];
   /**
@@ -51,7 +51,7 @@ export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetail
   const backup = backupOf(name, view)?.next;
   return {
     ...serviceReport(entry, view),
-    problems: problemsOfService(name, reportOf(view).problems, view),
+    problems: findingsOf(problemsOfService(name, reportOf(view).problems, view), view),
     ports: entry.ports,
     isLocal: entry.info.localTraffic,
     pods: podsOf(name, view),

@@ -1,6 +1,6 @@
-/** The state of the whole cluster in one line, and problems without repetitions. */
+/** The state of the whole cluster in one line, and the words and colors of each state. */
 import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
-import { countStates } from "../../../lib/diagnosis/summary/headline.ts";
+import { countStates, headlineOf } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { Incident } from "./incidents.ts";
 import type { MapNode, MapService, PageReport } from "./page-report.ts";
@@ -16,7 +16,7 @@ export interface Summary {
 
 /**
  * Sums up the cluster for the page's headline. Services with an error are named first, then nodes
- * that are down, and then the rest.
+ * that are down, and then the rest. The count and the color are those of `doctor`.
  */
 export function summaryOf({ services, nodes, problems }: PageReport): Summary {
   const broken = services.filter(({ severity }) => severity === "error").length;
@@ -27,15 +27,10 @@ export function summaryOf({ services, nodes, problems }: PageReport): Summary {
     sentences.push(`${broken} of ${countOf(services.length, "Service")} ${verb} an error.`);
   }
   if (down.length > 0) sentences.push(`${listOf(down)} ${down.length === 1 ? "is" : "are"} down.`);
-  if (broken > 0) return { tone: "error", title: sentences.join(" ") };
-
-  sentences.push(describeServices(services));
-  if (down.length === 0 && problems.length > 0) {
-    sentences.push(`${countOf(problems.length, "problem")} found.`);
-  }
-  const title = sentences.join(" ");
-  if (down.length > 0 || problems.length > 0) return { tone: "warning", title };
-  return { tone: services.some(({ health }) => health === "works") ? "good" : "untested", title };
+  if (broken === 0) sentences.push(describeServices(services));
+  if (problems.length > 0) sentences.push(headlineOf(problems));
+  const withoutProblems = services.some(({ health }) => health === "works") ? "good" : "untested";
+  return { tone: problems[0]?.severity ?? withoutProblems, title: sentences.join(" ") };
 }
 
 function describeServices(services: PageReport["services"]): string {
@@ -44,14 +39,14 @@ function describeServices(services: PageReport["services"]): string {
 }
 
 /**
- * Returns the latest move of a VIP, if the headline may show it. Beside an error, a move reads as
- * the cause, so every error must be about the node that the VIPs have left.
+ * Returns the latest move of a VIP, if the headline may show it instead of a problem. That's so
+ * only if nothing else is wrong than that the node which the VIPs have left is down.
  */
 export function incidentForHeadline({ incidents, problems }: PageReport): Incident | undefined {
   const [latest] = incidents;
-  const isRelated = ({ reason, subject }: Problem): boolean =>
-    reason === "NodeDown" && subject.name === latest?.from;
-  return problems.filter(isError).every(isRelated) ? latest : undefined;
+  const isToldByMove = (problem: Problem): boolean =>
+    !isError(problem) && problem.reason === "NodeDown" && problem.subject.name === latest?.from;
+  return problems.every(isToldByMove) ? latest : undefined;
 }
 
 /** Describes a problem for the headline, with its next step. A command would be too long there. */
@@ -68,17 +63,22 @@ export function toneOfService({ severity, health }: MapService): Tone {
   return severity ?? (health === "works" ? "good" : "untested");
 }
 
-/** Problems with the same severity, reason, and kind of subject. A group is never empty. */
-export type ProblemGroup = [Problem, ...Problem[]];
+/** The name that the page shows for each state of a Service. */
+export const STATE_LABELS = {
+  reachable: "Reachable",
+  untested: "Not tested",
+  uncertain: "Uncertain",
+  degraded: "Degraded",
+  unreachable: "Unreachable",
+  starting: "Starting",
+  pending: "No address",
+} as const;
 
-/** Groups similar problems, in the order of their first appearance. */
-export function groupProblems(problems: readonly Problem[]): ProblemGroup[] {
-  const groups = Map.groupBy(
-    problems,
-    ({ severity, reason, subject }) => `${severity} ${reason} ${subject.kind}`,
-  );
-  // The cast is safe, because `Map.groupBy` makes no empty group.
-  return [...groups.values()] as ProblemGroup[];
+/** Whether the problem is about this object. A problem can be about a list of nodes. */
+export function concerns(problem: Problem, kind: string, name: string): boolean {
+  const { subject } = problem;
+  if (subject.kind === `${kind}s`) return subject.name.split(/,? /).includes(name);
+  return subject.kind === kind && subjectName(problem) === name;
 }
 
 /**
@@ -87,6 +87,11 @@ export function groupProblems(problems: readonly Problem[]): ProblemGroup[] {
  */
 export function subjectName({ subject: { kind, namespace, name } }: Problem): string {
   return kind === "Service" ? `${namespace}/${name}` : name;
+}
+
+/** The name of a node without its domain. A name that is an IP address stays whole. */
+export function hostName(name: string): string {
+  return name.replace(/\.[a-z].*/, "");
 }
 
 /** Returns the label and the color that the page shows for a node, such as "Down" in red. */

@@ -57,6 +57,8 @@ export interface Snapshot extends SnapshotLists {
   readonly namespace: string;
   /** When the objects were read (RFC 3339). */
   readonly at: string;
+  /** The nodes whose power is off, and since when (RFC 3339). Only the playground knows that. */
+  readonly unplugged?: ReadonlyMap<string, string>;
 }
 
 /** Where the objects for one list of a snapshot come from. */

@@ -180,10 +180,16 @@ function livenessOf(
   const speakers = speakerSummaryOf(snapshot.pods, snapshot.speakerStatuses, controller);
   const withLiveKubelet = reportsWithLiveKubeletOf(snapshot.configurationStates);
   const reports = reportsOf(snapshot.speakerStatuses, withLiveKubelet);
-  const voted = downNodesOf(reports, speakers.ready);
-  const names = new Set(snapshot.nodes.map(({ metadata }) => metadata.name));
-  const downNodes = new Map([...voted].filter(([node]) => names.has(node)));
   const notReady = snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name);
+  // No speaker is left to report the last node. Once Kubernetes knows, its word is enough.
+  const unplugged = new Map(
+    [...(snapshot.unplugged ?? [])].filter(
+      ([node]) => !isDown(node, { speakers, notReady: new Set(notReady) }),
+    ),
+  );
+  const voted = [...unplugged, ...downNodesOf(reports, speakers.ready.difference(unplugged))];
+  const names = new Set(snapshot.nodes.map(({ metadata }) => metadata.name));
+  const downNodes = new Map(voted.filter(([node]) => names.has(node)));
   const ready = [...speakers.ready].filter((node) => !downNodes.has(node));
   const unreachable = [...unreachableNodesOf(reports, speakers.ready)].filter(
     (node) => names.has(node) && !notReady.includes(node),

@@ -410,7 +410,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
           const expectText = (pattern: RegExp, what: string): Promise<void> =>
             eventually(async () => assert.match(await page.text(), pattern), { ...WITHIN, what });
           await expectText(
-            /Problems\n[^]*the BGPPeer expects 64999[^]*Pools\n[^]*Map\n[^]*3\/3 sessions/,
+            /Map\n[^]*3\/3 sessions[^]*Problems\n[^]*the BGPPeer expects 64999[^]*Pools\n/,
             "a page with a problem, pools, and sessions",
           );
           await eventually(async () => assert.equal((await leaders(lab())).length, 1), {

@@ -49,7 +49,6 @@ async function readReportedState(): Promise<ReportedState> {
   const page = pageReportOf(view, {
     cluster: "lab",
     server: "",
-    isConnected: true,
     isPlayground: false,
   });
 

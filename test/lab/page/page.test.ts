@@ -4,12 +4,33 @@ import { afterEach, describe, expect, test } from "vitest";
 import { type FakeCluster, fakeCluster } from "../../../cli/page/cluster-fake.ts";
 import type { Playground } from "../../../cli/page/model/playground.ts";
 import { LivePage, whyNoBrowser } from "../../../lab/observers/live-page.ts";
-import { l2Status, service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import {
+  endpoints,
+  l2Status,
+  service,
+  unreadyEndpoints,
+} from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { FakePage } from "./fake-page.ts";
 
 const SMALL = { nodes: 3, services: 5 };
 const LARGE = { nodes: 100, services: 1_000 };
 const WEB = '[data-vip="192.168.8.1"]';
+const LONG = "payments-gateway-ingress-nginx-controller";
+/** Finds each IP on the page that takes more than one line. */
+const BROKEN_IPS = `{
+  const broken = [];
+  const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  for (let text; (text = texts.nextNode()); ) {
+    for (const { 0: ip, index } of text.data.matchAll(/\\d+(\\.\\d+){3}|2001:[\\da-f:]+/g)) {
+      const range = new Range();
+      range.setStart(text, index);
+      range.setEnd(text, index + ip.length);
+      if (new Set([...range.getClientRects()].map(({ top }) => top)).size > 1) broken.push(ip);
+    }
+  }
+  broken;
+}`;
 
 const reason = whyNoBrowser();
 describe.skipIf(reason !== undefined)(
@@ -37,6 +58,12 @@ describe.skipIf(reason !== undefined)(
 
     function soon<T>(read: () => Promise<T>): ReturnType<typeof expect.poll<T>> {
       return expect.poll(read, { timeout: 60_000 });
+    }
+
+    async function searchFor(query: string): Promise<void> {
+      await page.evaluate('document.querySelector("[type=search]").select()');
+      await page.press("/");
+      await page.type(query);
     }
 
     /** Counts, in `window.flights`, the animations that move a VIP's chip to another node. */
@@ -94,6 +121,67 @@ describe.skipIf(reason !== undefined)(
       expect(await page.count(".chip[data-health=notTested]")).toBe(3);
     });
 
+    test("names the cause that doctor names, with its count and severity", async () => {
+      await open(SMALL);
+      fail(SMALL, "node3");
+      fake.put({ endpointSlices: [unreadyEndpoints("postgres", "node3")] });
+      await soon(() => page.text(".headline.error")).toMatch(
+        /1 error found\.\s+node3 is down: .* Check the power/,
+      );
+      expect(await page.evaluate("document.title")).toBe("(1) production - Herald");
+      expect(await page.problems()).toMatch(/Node node3[^]*Also explains: None of the Service's/);
+
+      await page.click('[data-service="default/postgres"]');
+      await soon(() => page.text(".details .problem-note")).toMatch(/^Error: node3 is down/);
+      await soon(() => page.text(".details")).toMatch(/in a terminal\s+kubectl herald explain/);
+      expect(await page.text(".problems")).toContain("kubectl describe node node3");
+      await page.evaluate("navigator.clipboard.writeText = () => Promise.reject(new Error())");
+      await page.click(".details .command button");
+      await page.waitFor(".command [role=alert]");
+      expect(await page.evaluate("String(getSelection())")).toBe("kubectl describe node node3");
+
+      fake.put(fakeCluster(SMALL));
+      const [office] = fakeCluster(SMALL).pools;
+      fake.put({ pools: office ? [{ ...office, spec: { addresses: ["192.168.8.0/99"] } }] : [] });
+      await soon(() => page.text(".pools li")).toMatch(/^office\s+Invalid[^]*0\/99$/);
+    });
+
+    test("shows whole IPs and names, and finds them", async () => {
+      await open({ nodes: 3, services: 40 });
+      fake.put(awkwardServices());
+      await soon(() => page.text(".services .note")).toBe("45");
+      await page.click(`.services tbody .link`);
+      for (const width of [1280, 962, 360]) {
+        await page.resize(width, 800);
+        await soon(() => page.evaluate("document.documentElement.scrollWidth")).toBe(width);
+        expect(await page.evaluate(BROKEN_IPS)).toEqual([]);
+        const cut = `[...document.querySelectorAll(".chip b, .node .chip code")]
+          .some((each) => each.scrollWidth > each.clientWidth)`;
+        expect(await page.evaluate(cut)).toBe(false);
+      }
+      expect(await page.text('[data-service="staging/shop"] b')).toMatch(/^staging\/\s*shop$/);
+      expect(await page.count("[inert]")).toBe(0);
+
+      await page.click("[data-node=node1] .node-name");
+      await page.click("[data-node=node1] .chips > .link");
+      await soon(() => page.text(".details h2")).toMatch(/Node\s+node1/);
+      await page.evaluate('document.querySelector(".services .more").focus()');
+      await page.press("Enter");
+      await soon(() => page.count(".services tbody tr")).toBe(45);
+      expect(await page.count(".services .more:focus")).toBe(1);
+
+      await searchFor("192.168.8.1");
+      await soon(() => page.text(".services .note")).toBe("1 of 45");
+      expect(await page.text(".upstream.layer2")).toContain("33 VIPs");
+      await page.click(".services .partial");
+      await soon(() => page.count(".services tbody tr")).toBeGreaterThan(10);
+      await searchFor("node2");
+      await soon(() => page.text(".services .note")).toMatch(/^[12]\d of 45/);
+      expect(await page.text(".services")).not.toContain("kafka-node2");
+      await searchFor("node2 postgres");
+      await soon(() => page.text("[data-node=node2] .chips")).toMatch(/^The search hides \d+ VIPs/);
+    });
+
     test("works by keyboard, and without motion", async () => {
       await open(SMALL);
       await page.prefer("prefers-reduced-motion", "reduce");
@@ -108,9 +196,22 @@ describe.skipIf(reason !== undefined)(
       await page.press("Escape");
       await page.waitFor('[data-service="default/shop"][aria-pressed=false]:focus');
 
+      await page.press("/");
+      await page.type("web");
+      await soon(() => page.count("[data-node]")).toBe(1);
+      await page.press("Enter");
+      await soon(() => page.text(".details:focus")).toContain("default/web");
+      await page.press("/");
+      await page.press("Escape");
+      await soon(() => page.count("[data-node]")).toBe(3);
+      expect(await page.count(".details")).toBe(1);
+      await page.evaluate("history.back()");
+      await page.waitFor("main:not(:has(.details))");
+
       await countFlights();
+      await page.evaluate(`document.querySelector('${WEB}').focus()`);
       fail(SMALL, "node1");
-      await page.waitFor(`[data-node=node2] ${WEB}`);
+      await page.waitFor(`[data-node=node2] ${WEB}:focus`);
       expect(await page.evaluate("window.flights")).toBe(0);
     });
 
@@ -137,10 +238,11 @@ describe.skipIf(reason !== undefined)(
         ok,
         failed: 5 - ok,
       }));
+      const unplugged = ["node2"];
       await open(SMALL, {
-        unplug: () => Promise.resolve(),
+        unplug: async (node) => void unplugged.push(node),
         plugIn: () => Promise.resolve(),
-        state: () => ({ unplugged: ["node2"], requests }),
+        state: () => ({ unplugged, requests }),
       });
       await soon(() => page.text(".chart")).toMatch(/10 answered\s+15 failed\s+0\.3 s/);
       expect(await page.text("[data-node=node2] .plug")).toBe("Plug it in");
@@ -149,9 +251,34 @@ describe.skipIf(reason !== undefined)(
       await page.resize(1366, 650);
       const bottom = 'document.querySelector(".chart").getBoundingClientRect().bottom';
       await soon(() => page.evaluate(bottom)).toBeLessThan(650);
+
+      // No speaker reports these nodes, and the search doesn't name them.
+      await page.click(WEB);
+      await page.click("[data-node=node3] .plug button");
+      await searchFor("web");
+      await page.click("[data-node=node1] .plug button");
+      await soon(() => page.count("[data-state=down] .plug .primary")).toBe(3);
+      expect(await page.text(".headline.error")).toContain("5 of 5 Services have an error.");
+      expect(await page.text(".chart")).toContain("10 answered");
     });
   },
 );
+
+/** Services whose names or addresses are long, or look like those of other objects. */
+function awkwardServices(): Partial<Snapshot> {
+  const shop = service("shop", "192.168.8.51");
+  return {
+    services: [
+      { ...shop, metadata: { ...shop.metadata, namespace: "staging" } },
+      service(`${LONG}-external`, "192.168.8.52"),
+      service(`${LONG}-internal`, "192.168.8.53"),
+      service("kafka-node2", "192.168.8.54"),
+      service("a-ipv6", "2001:db80:1111:2222:3333:4444:5555:6666"),
+    ],
+    endpointSlices: [endpoints(`${LONG}-external`, "node1")],
+    l2Statuses: [l2Status(`${LONG}-external`, "node1", "FirstInRank", "Silence")],
+  };
+}
 
 /** With HERALD_PICTURES=docs/images, updates the picture in the documentation. */
 async function saveScreenshot(page: LivePage): Promise<void> {

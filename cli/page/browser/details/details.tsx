@@ -3,9 +3,10 @@ import type { JSX } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import type { PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
-import { subjectName } from "../../model/summary.ts";
+import { concerns } from "../../model/summary.ts";
+import { bookmark } from "../focus.ts";
 import { Icon } from "../icons.tsx";
-import { ProblemNote } from "../problems.tsx";
+import { keyOf, ProblemNote } from "../problems.tsx";
 import { SelectContext, type Selection } from "../selection.ts";
 import { NodePanel, RouterPanel } from "./node-panel.tsx";
 import { ServicePanel } from "./service-panel.tsx";
@@ -22,7 +23,7 @@ export function Details(props: DetailsProps): JSX.Element {
   const { kind, name } = props.selection;
   const select = useContext(SelectContext);
   const panel = useRef<HTMLElement>(null);
-  useFocusWhileOpen(panel, `${kind} ${name}`);
+  useFocusWhileOpen(panel, props.selection);
   useEffect(() => {
     const closeOnEscape = ({ key }: KeyboardEvent): void => {
       if (key === "Escape") select(undefined);
@@ -30,8 +31,8 @@ export function Details(props: DetailsProps): JSX.Element {
     addEventListener("keydown", closeOnEscape);
     return () => removeEventListener("keydown", closeOnEscape);
   }, [select]);
-  const own = props.report.problems.filter(
-    (problem) => problem.subject.kind === kind && subjectName(problem) === name,
+  const own = props.report.problems.filter((finding) =>
+    [finding, ...finding.related].some((problem) => concerns(problem, kind, name)),
   );
   const problems = (kind === "Service" ? props.path?.problems : undefined) ?? own;
   return (
@@ -44,8 +45,8 @@ export function Details(props: DetailsProps): JSX.Element {
           <Icon name="close" />
         </button>
       </header>
-      {problems.map((problem) => (
-        <ProblemNote key={`${problem.reason} ${subjectName(problem)}`} problem={problem} />
+      {problems.map((finding) => (
+        <ProblemNote key={keyOf(finding)} finding={finding} />
       ))}
       <Body key={`${kind} ${name}`} {...props} />
     </aside>
@@ -62,24 +63,27 @@ function Body({ selection: { kind, name }, report, path }: DetailsProps): JSX.El
   if (service === undefined) {
     return <p class="muted">It doesn't exist, or Herald doesn't handle it.</p>;
   }
-  if (path === undefined) return <p class="muted">Loading...</p>;
   return <ServicePanel service={service} details={path} report={report} />;
 }
 
 /**
- * Moves the focus into the panel for each new subject. When the panel closes, the focus returns to
- * the element that opened it.
+ * Moves the focus into the panel for each new selection. When the panel closes, the focus returns
+ * to the element that opened it.
  */
-function useFocusWhileOpen(panel: { readonly current: HTMLElement | null }, subject: string): void {
-  const opener = useRef<HTMLElement | null>(null);
+function useFocusWhileOpen(
+  panel: { readonly current: HTMLElement | null },
+  selection: Selection,
+): void {
+  const restore = useRef<() => void>(undefined);
   useLayoutEffect(() => {
-    const active = document.activeElement as HTMLElement | null;
+    const active = document.activeElement as HTMLElement;
     if (active !== document.body && panel.current?.contains(active) === false) {
-      opener.current = active;
+      restore.current = bookmark(active);
     }
     panel.current?.focus({ preventScroll: true });
-  }, [subject]);
-  // Restore the focus in a microtask, because the element that opened the panel can have the
-  // attribute `inert`, and so refuse the focus, until the panel is gone.
-  useEffect(() => () => queueMicrotask(() => opener.current?.focus({ preventScroll: true })), []);
+    panel.current?.scrollTo(0, 0);
+    panel.current?.parentElement?.scrollTo(0, 0);
+  }, [selection]);
+  // Restore the focus in a microtask, when the panel is gone.
+  useLayoutEffect(() => () => queueMicrotask(() => restore.current?.()), []);
 }

@@ -62,7 +62,12 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
         ))}
       </ul>
       {more}
-      {!node.isDown && node.command !== undefined && <Command text={node.command} />}
+      {!node.isDown && node.command !== undefined && (
+        <>
+          <h3>See what a drain would move</h3>
+          <Command text={node.command} />
+        </>
+      )}
     </>
   );
 }

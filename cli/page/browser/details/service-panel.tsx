@@ -1,11 +1,12 @@
 /** A Service's path from the router to its pods, and why it takes this path. */
 import type { ComponentChildren, JSX } from "preact";
+import { useContext } from "preact/hooks";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import type { MapService, PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import { anchorOf, uplinksOf } from "../../model/wiring.ts";
 import { Icon, type IconName } from "../icons.tsx";
-import { DescriptionList, Link, Time, useShowMore } from "../layout.tsx";
+import { DescriptionList, Link, OfflineContext, Time, Unbroken, useShowMore } from "../layout.tsx";
 import { Command } from "../problems.tsx";
 import { ServiceState } from "../services.tsx";
 
@@ -15,23 +16,47 @@ interface PanelProps {
   readonly report: PageReport;
 }
 
-/** Shows a Service's state, the hops from the network to its pods, and its leader changes. */
-export function ServicePanel(props: PanelProps): JSX.Element {
+/** Shows a Service's state, and once its details have arrived, its path. */
+export function ServicePanel(
+  props: Omit<PanelProps, "details"> & { readonly details: ServiceDetails | undefined },
+): JSX.Element {
   const { service, details } = props;
+  const isLive = useContext(OfflineContext) === undefined;
   // Leave out the summary if a problem above the panel says the same.
-  const isExplained = details.problems.some(({ message }) => message === details.summary);
-  const [events, more] = useShowMore(details.history.toReversed(), 3);
+  const isExplained = details?.problems
+    .flatMap((finding) => [finding, ...finding.related])
+    .some(({ message }) => message === details.summary);
+  const vips = service.addresses.map((address) => <code key={address}>{address}</code>);
   return (
     <>
-      {isExplained || <p>{details.summary}</p>}
+      {details !== undefined && isExplained === false && (
+        <p>
+          <Unbroken text={details.summary} />
+        </p>
+      )}
       <DescriptionList
         values={{
           State: <ServiceState service={service} />,
-          VIP: service.addresses.length > 0 && <code>{service.addresses.join(" ")}</code>,
-          Ports: details.ports.join(", "),
+          VIP: vips.length > 0 && vips,
+          Ports: details?.ports.join(", "),
           Pool: service.pool,
         }}
       />
+      {details === undefined ? (
+        <p class="muted">{isLive ? "Loading..." : "The path shows when the page is live again."}</p>
+      ) : (
+        <Path {...props} details={details} />
+      )}
+    </>
+  );
+}
+
+/** Shows the hops from the network to the Service's pods, and its leader changes. */
+function Path(props: PanelProps): JSX.Element {
+  const { details } = props;
+  const [events, more] = useShowMore(details.history.toReversed(), 3);
+  return (
+    <>
       <h3>Path</h3>
       <ol class="path">
         <SourceHops {...props} />
@@ -47,7 +72,12 @@ export function ServicePanel(props: PanelProps): JSX.Element {
         ))}
       </ul>
       {more}
-      {details.command !== undefined && <Command text={details.command} />}
+      {details.command !== undefined && (
+        <>
+          <h3>Explain it in a terminal</h3>
+          <Command text={details.command} />
+        </>
+      )}
     </>
   );
 }

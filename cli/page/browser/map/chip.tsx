@@ -22,7 +22,7 @@ interface ChipProps {
 export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element {
   const select = useContext(SelectContext);
   const { address, service, protocol } = vip;
-  const { name, severity, health } = service;
+  const { name, hasNamesake, severity, health } = service;
   const tone = toneOfService(service);
   const test = health === "notTested" ? ", not tested" : "";
   return (
@@ -38,12 +38,13 @@ export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element
       }
       aria-pressed={isSelected}
       tabIndex={isDot ? -1 : 0}
-      onClick={() => select({ kind: "Service", name })}
+      onClick={() => select(isSelected ? undefined : { kind: "Service", name })}
     >
       {!isDot && (
         <>
           <b>
             {tone !== "good" && <Icon name={tone} />}
+            {hasNamesake && <span class="namespace">{name.split("/")[0]}/</span>}
             {shortName(name)}
           </b>
           <code>

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { MapService, PageReport } from "../../model/page-report.ts";
 import { nodesOf, vipsByNode } from "../../model/placement.ts";
+import type { Found } from "../../model/search.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import {
   ALL_NODES_ANCHOR,
@@ -36,24 +37,29 @@ const MIN_ROW = 3;
 
 interface MapProps {
   readonly report: PageReport;
+  /** The nodes and Services to draw. Counts include the others too. */
+  readonly found: Found;
   readonly selection: Selection | undefined;
   /** The details of the selected Service. */
   readonly path: ServiceDetails | undefined;
 }
 
 /** Draws the map, and highlights the path of the selected Service or router. */
-export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
-  const { nodes, services } = report;
+export function ClusterMap({ report, found, selection, path }: MapProps): JSX.Element {
+  const { nodes, services } = found;
   const map = useRef<HTMLDivElement>(null);
   const width = useWidth(map);
   useChipMotion(map);
   const vips = useMemo(() => vipsByNode(services), [services]);
+  const allVips = useMemo(() => vipsByNode(report.services), [report]);
+  const selectedName = selection?.kind === "Service" ? selection.name : undefined;
+  const drawn = { ...report, nodes };
   const isDense = nodes.length > MAX_LARGE_NODES;
   const isOneRow = !isDense && nodes.length <= Math.max(MIN_ROW, width / MIN_NODE_WIDTH);
   const selected = services.find(({ name }) => name === path?.service);
   const entries = selected === undefined ? [] : nodesOf(selected);
   const uplinks =
-    selection?.kind === "Router" ? uplinksThrough(report, selection.name) : uplinksOf(report, path);
+    selection?.kind === "Router" ? uplinksThrough(drawn, selection.name) : uplinksOf(drawn, path);
   const onPath = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ to }) => to));
   const emphasis = `${path === undefined ? "" : "has-path"} ${onPath.size > 0 ? "is-faded" : ""}`;
   const podWires = path === undefined || !isOneRow ? [] : podWiresOf(path, entries);
@@ -75,6 +81,8 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
               key={node.name}
               node={node}
               vips={vips.get(node.name) ?? []}
+              total={allVips.get(node.name)?.length ?? 0}
+              selected={selectedName}
               isDense={isDense}
               isTabStop={!isDense || index === 0}
               isSelected={selection?.kind === "Node" && selection.name === node.name}
@@ -84,7 +92,7 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
             />
           ))}
         </ul>
-        <Unannounced services={services} selected={path?.service} />
+        <Unannounced services={services} selected={selectedName} />
       </div>
     </Card>
   );

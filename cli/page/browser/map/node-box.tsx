@@ -5,7 +5,7 @@ import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import type { MapNode } from "../../model/page-report.ts";
 import type { Vip } from "../../model/placement.ts";
 import type { PodEndpoint, ServiceDetails } from "../../model/service-details.ts";
-import { nodeStateOf } from "../../model/summary.ts";
+import { hostName, nodeStateOf } from "../../model/summary.ts";
 import { anchorOf } from "../../model/wiring.ts";
 import { Icon } from "../icons.tsx";
 import { formatCount, Link, Time } from "../layout.tsx";
@@ -20,19 +20,24 @@ const MAX_DOTS = 21;
 
 interface NodeBoxProps {
   readonly node: MapNode;
+  /** The node's VIPs that match the search. */
   readonly vips: readonly Vip[];
+  /** The number of all its VIPs. */
+  readonly total: number;
   readonly isDense: boolean;
   readonly isTabStop: boolean;
   readonly isSelected: boolean;
   readonly isOnPath: boolean;
   readonly hasPlug: boolean;
+  /** The name of the selected Service. */
+  readonly selected: string | undefined;
   /** The details of the selected Service. */
   readonly path: ServiceDetails | undefined;
 }
 
 /** Draws one node: its name and state, its VIPs, and in the playground its power button. */
 export function NodeBox(props: NodeBoxProps): JSX.Element {
-  const { node, vips, isDense, isTabStop, isSelected, isOnPath, hasPlug, path } = props;
+  const { node, total, isDense, isTabStop, isSelected, isOnPath, hasPlug, path } = props;
   const { name, address, isDown } = node;
   const select = useContext(SelectContext);
   const { tone, label } = nodeStateOf(node);
@@ -49,10 +54,10 @@ export function NodeBox(props: NodeBoxProps): JSX.Element {
         <button
           type="button"
           class="node-name"
-          title={`${name}: ${label}, ${countOf(vips.length, "VIP")}`}
+          title={`${name}: ${label}, ${countOf(total, "VIP")}`}
           aria-pressed={isSelected}
           tabIndex={isTabStop ? 0 : -1}
-          onClick={() => select({ kind: "Node", name })}
+          onClick={() => select(isSelected ? undefined : { kind: "Node", name })}
         >
           <Icon name="node" />
           <strong>
@@ -64,31 +69,29 @@ export function NodeBox(props: NodeBoxProps): JSX.Element {
           </span>
         </button>
         {isDense ? <Dots {...props} /> : <Chips {...props} />}
-        {hasPlug && <Plug node={name} />}
+        {hasPlug && <Plug node={node} />}
       </div>
       <div class="pod-slot">{pods.length > 0 && <Pods node={name} pods={pods} />}</div>
     </li>
   );
 }
 
-/** The name of a node without its domain. A name that is an IP address stays whole. */
-function hostName(name: string): string {
-  return name.replace(/\.[a-z].*/, "");
-}
-
-function Chips({ node, vips, path }: NodeBoxProps): JSX.Element {
-  const shown = mostImportant(vips, MAX_CHIPS, path?.service);
+function Chips({ node, vips, total, selected }: NodeBoxProps): JSX.Element {
+  const shown = mostImportant(vips, MAX_CHIPS, selected);
   return (
     <div class="chips">
       {shown.map((vip) => (
-        <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === path?.service} />
+        <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === selected} />
       ))}
       {vips.length > shown.length && (
         <Link kind="Node" name={node.name}>
           {formatCount(vips.length - shown.length)} more
         </Link>
       )}
-      {vips.length === 0 && <NoVipsNote node={node} />}
+      {total === 0 && <NoVipsNote node={node} />}
+      {total > vips.length && (
+        <p class="vacancy">The search hides {countOf(total - vips.length, "VIP")}</p>
+      )}
     </div>
   );
 }
@@ -111,20 +114,21 @@ function NoVipsNote({ node: { downSince } }: { readonly node: MapNode }): JSX.El
  * Draws a node's VIPs as dots, for a map with many nodes. VIPs that are routed with BGP are the
  * same on most nodes, so they're only counted.
  */
-function Dots({ node, vips, path }: NodeBoxProps): JSX.Element {
+function Dots({ node, vips, total, selected }: NodeBoxProps): JSX.Element {
   const { tone, label } = nodeStateOf(node);
   const led = vips.filter(({ protocol }) => protocol === "layer2");
-  const shown = mostImportant(led, MAX_DOTS, path?.service);
+  const shown = mostImportant(led, MAX_DOTS, selected);
   return (
     <div class="dots">
       {tone !== "good" && <strong>{label}</strong>}
       {shown.map((vip) => (
-        <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === path?.service} isDot />
+        <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === selected} isDot />
       ))}
       {led.length > shown.length && <small>+{led.length - shown.length}</small>}
       {tone === "good" && vips.length > led.length && (
         <small class="routes">{vips.length - led.length} routed</small>
       )}
+      {total > vips.length && <small class="hidden">{total - vips.length} hidden</small>}
     </div>
   );
 }

@@ -7,6 +7,7 @@ import type { Router } from "../../model/routers.ts";
 import type { Tone } from "../../model/summary.ts";
 import { anchorOf, NETWORK_ANCHOR, usesLayer2, type Wire } from "../../model/wiring.ts";
 import { Icon } from "../icons.tsx";
+import { Unbroken } from "../layout.tsx";
 import { SelectContext, type Selection } from "../selection.ts";
 
 const MAX_LARGE_ROUTERS = 3;
@@ -63,10 +64,10 @@ function RouterBox({ router, isOnPath, isSelected }: RouterBoxProps): JSX.Elemen
       data-router={name}
       data-anchor={anchorOf("router", name)}
       aria-pressed={isSelected}
-      onClick={() => select({ kind: "Router", name })}
+      onClick={() => select(isSelected ? undefined : { kind: "Router", name })}
     >
       <Icon name="router" />
-      <strong>{peers.length === 1 ? peers[0] : name}</strong>
+      <strong>{peers.length === 1 ? peers[0] : <Unbroken text={name} />}</strong>
       <code class="muted">{peers.length === 1 ? name : countOf(peers.length, "BGPPeer")}</code>
       <SessionCount router={router} />
     </button>
