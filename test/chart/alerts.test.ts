@@ -310,6 +310,11 @@ const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: obj
     { [web("uncertain", "ConnectionTimeout")]: "1x20", ...announced("bgp") },
     {},
   ],
+  [
+    "a Service with BGP routes and session affinity refuses the test",
+    { [web("uncertain", "ConnectionRefused")]: "1x20", ...announced("bgp") },
+    { HeraldConnectionTestFailed: [5, LAST_MINUTE] },
+  ],
   ["no speaker has a BGPPeer", { [web("uncertain", "NoBgpSession")]: "1x20" }, DOWN],
   ["the speakers elect no leader", { [web("uncertain", "NotAnnouncedYet")]: "1x20" }, DOWN],
   [

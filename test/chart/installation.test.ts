@@ -204,7 +204,6 @@ describe.skipIf(missing !== undefined)(
         "controller.service",
         "existingConfigMap",
         "frrk8s",
-        "speaker.frr",
         "speaker.livenessProbe.httpGet",
       ]);
       for (const warning of [

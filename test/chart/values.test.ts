@@ -218,6 +218,26 @@ describe.skipIf(!hasHelm)(
       );
     });
 
+    test.each([
+      ["speaker: {frr: {enabled: false, image: {tag: '10'}}, reloader: {resources: {a: 1}}}", ""],
+      ["frrk8s: {enabled: false, external: false}\nfrr-k8s: {frrk8s: {logLevel: info}}", ""],
+      ["frrk8s: {external: false}\nfrr-k8s: {prometheus: {serviceMonitor: {enabled: false}}}", ""],
+      ["psp: {create: false}\nspeaker: {initContainers: {cpMetrics: {resources: {}}}}", ""],
+      ["controller: {replicaCount: 2, tlsMinVersion: VersionTLS13, image: {tag: null}}", ""],
+      ["prometheus: {secureMetricsPort: 9120}", ""],
+      ["image: {pullPolicy: Always}\nspeaker: {image: {pullPolicy: Always}}", ""],
+      ["speaker: {frr: {enabled: true}}", "speaker.frr"],
+      ["speaker: {connectionTests: false}", "speaker.connectionTests"],
+      ["speaker: {excludeInterface: {enabled: false}}", "speaker.excludeInterface"],
+      ["frrk8s: {enabled: false, external: true}", "frrk8s"],
+      ["controller: {replicaCount: 3}", "controller.replicaCount"],
+      ["speaker: {image: {tag: v0.15.2}}", "speaker.image"],
+    ])("with %s warn of '%s'", (values, name) => {
+      const deployment = find(renderedObjects({ values }), "Deployment", "herald-controller");
+      const args = containerOf(deployment).args.join(" ");
+      expect(/--chart-warnings=(?:.*\n {2})?(\S+)/.exec(args)?.[1] ?? "").toBe(name);
+    });
+
     test("never select an image of MetalLB", () => {
       const values = "image: {repository: quay.io/metallb/speaker, tag: v0.15.2}";
       const speaker = containerOf(find(renderedObjects({ values }), "DaemonSet", "herald-speaker"));

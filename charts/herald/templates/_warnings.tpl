@@ -1,7 +1,7 @@
 {{/* Warnings about values, for NOTES.txt and the controller. Each one is a paragraph that starts with an empty line. */}}
 {{- define "herald.warnings" -}}
 {{- $known := .Files.Get "value-names.json" | fromJson -}}
-{{- with include "herald.unknownValues" (dict "known" $known "path" "" "values" .Values) }}
+{{- with include "herald.unknownValues" (dict "root" .Values "known" $known "path" "" "values" .Values) }}
 
 Warning: These values have no effect in Herald:{{ . }}
 {{- end }}
@@ -47,8 +47,8 @@ Warning: {{ $component }}.resources.limits.cpu is {{ . }}, so the {{ $component 
 {{- end -}}
 
 {{/*
-The values in a section that the chart doesn't read and that aren't empty, one per line. Takes a dict with known (value-names.json),
-path (the section's, with a final dot), and values (the section).
+The values in a section that the chart doesn't read and that ask for something else than Herald does, one per line.
+Takes a dict with root (all values), known (value-names.json), path (the section's, with a final dot), and values (the section).
 */}}
 {{- define "herald.unknownValues" -}}
 {{- $replacements := dict
@@ -65,9 +65,60 @@ path (the section's, with a final dot), and values (the section).
 {{- $path := print $.path $name -}}
 {{- $section := print $path "." -}}
 {{- if and (hasKey $.known $section) (kindIs "map" $value) -}}
-{{- include "herald.unknownValues" (dict "known" $.known "path" $section "values" $value) -}}
-{{- else if and (not (has $name (get $.known $.path))) (or $value (kindIs "bool" $value)) }}
-  {{ $path }}{{ with get $replacements $path }} (use {{ . }}){{ end }}
+{{- include "herald.unknownValues" (dict "root" $.root "known" $.known "path" $section "values" $value) -}}
+{{- else if not (or (has $name (get $.known $.path)) (include "herald.isTurnedOff" (list $.root $path $value))) -}}
+{{- $replacement := get $replacements $path -}}
+{{- $actual := "" -}}
+{{- with $replacement -}}
+{{- $actual = $.root -}}
+{{- range splitList "." . }}{{ $actual = get ($actual | default dict) . }}{{ end -}}
+{{- if eq . "tls.minVersion" }}{{ $actual = $actual | default "VersionTLS13" }}{{ end -}}
 {{- end -}}
+{{- if include "herald.asksForMore" (list $value $actual) }}
+  {{ $path }}{{ with $replacement }} (use {{ . }}){{ end }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Empty unless a value of MetalLB's chart belongs to a feature that Herald lacks, and that the values turn off.
+Takes a list: all values, the value's path, and the value. Other names don't count, because false can follow a misspelled one.
+*/}}
+{{- define "herald.isTurnedOff" -}}
+{{- $root := index . 0 -}}
+{{- $path := index . 1 -}}
+{{- $frr := $root.speaker.frr -}}
+{{- $switches := dict
+  "frr-k8s" $root.frrk8s
+  "frrk8s" $root.frrk8s
+  "psp" $root.psp
+  "speaker.frr" $frr
+  "speaker.frrMetrics" $frr
+  "speaker.initContainers" $frr
+  "speaker.reloader" $frr
+-}}
+{{- if hasKey $switches $path -}}
+{{- $section := get $switches $path -}}
+{{- $section = ternary $section dict (kindIs "map" $section) -}}
+{{- $isOff := has false (values (pick $section "enabled" "create")) -}}
+{{- if or (and $isOff (not $section.external)) (not (include "herald.asksForMore" (list (index . 2) false))) -}}true{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Empty if a value is empty or equals Herald's, at any depth. Takes a list: the value, and Herald's.
+If Herald's isn't a map, it stands for each entry of the value.
+*/}}
+{{- define "herald.asksForMore" -}}
+{{- $value := index . 0 -}}
+{{- $actual := index . 1 -}}
+{{- if kindIs "map" $value -}}
+{{- range $name, $entry := $value -}}
+{{- $own := $actual -}}
+{{- if kindIs "map" $actual }}{{ $own = get $actual $name }}{{ end -}}
+{{- include "herald.asksForMore" (list $entry $own) -}}
+{{- end -}}
+{{- else if and (or $value (kindIs "bool" $value)) (ne (toString $value) (toString $actual)) -}}true
 {{- end -}}
 {{- end -}}

@@ -7,7 +7,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: metallb-webhook-service
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- include "herald.controller.labels" . | nindent 4 }}
 spec:
@@ -23,7 +23,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: metallb-webhook-cert
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- include "herald.controller.labels" . | nindent 4 }}
 type: Opaque
@@ -49,7 +49,7 @@ webhooks:
     clientConfig:
       service:
         name: metallb-webhook-service
-        namespace: {{ $namespace }}
+        namespace: {{ $namespace | quote }}
         path: /validate-metallb-io-{{ $version }}-{{ $kind }}
     failurePolicy: {{ $policy }}
     sideEffects: None

@@ -6,7 +6,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "herald.controller.name" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.workloadLabels" (dict "root" . "component" "controller") | nindent 4 }}
 spec:
@@ -30,7 +30,7 @@ spec:
         {{- . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ include "herald.controller.serviceAccountName" . }}
+      serviceAccountName: {{ include "herald.controller.serviceAccountName" . | quote }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
@@ -95,7 +95,7 @@ spec:
                   fieldPath: metadata.name
             {{- if .Values.speaker.enabled }}
             - name: METALLB_ML_SECRET_NAME
-              value: {{ include "herald.secretName" . }}
+              value: {{ include "herald.secretName" . | quote }}
             {{- end }}
           ports:
             - name: metricshttps
@@ -136,6 +136,6 @@ spec:
       volumes:
         - name: metrics-certificate
           secret:
-            secretName: {{ $certificate }}
+            secretName: {{ $certificate | quote }}
       {{- end }}
 {{- end }}

@@ -99,7 +99,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.controller.labels" . | nindent 4 }}
 rules:
@@ -158,7 +158,7 @@ rules:
   {{- if .Values.speaker.enabled }}
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [{{ include "herald.secretName" . }}]
+    resourceNames: [{{ include "herald.secretName" . | quote }}]
     verbs: [get]
   {{- end }}
   {{- if $webhooks }}
@@ -172,7 +172,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.controller.labels" . | nindent 4 }}
 roleRef:

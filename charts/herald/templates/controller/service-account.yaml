@@ -3,8 +3,8 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "herald.controller.serviceAccountName" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "herald.controller.serviceAccountName" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.controller.labels" . | nindent 4 }}
   {{- with .Values.controller.serviceAccount.annotations }}

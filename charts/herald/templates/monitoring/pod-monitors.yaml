@@ -8,7 +8,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ include "herald.fullname" $ }}-{{ $component }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include (printf "herald.%s.labels" $component) $ | nindent 4 }}
     {{- with $monitor.additionalLabels }}
@@ -21,7 +21,7 @@ metadata:
 spec:
   jobLabel: {{ $monitor.jobLabel | quote }}
   namespaceSelector:
-    matchNames: [{{ $.Release.Namespace }}]
+    matchNames: [{{ $.Release.Namespace | quote }}]
   selector:
     matchLabels:
       {{- include (printf "herald.%s.selectorLabels" $component) $ | nindent 6 }}

@@ -27,9 +27,10 @@
 {{- $down = printf "(%s) unless herald_service_state{%s,state!=\"pending\",pool=~%q}" $down $own . }}
 {{- end }}
 
-{{- $failsTest := printf "herald_service_state{%s,reason=~\"ConnectionTimeout|ConnectionRefused|SomeConnectionsFail|NotForwarded|NoAnswer\"}" $own }}
+{{- $failsTest := printf "herald_service_state{%s,reason=~\"ConnectionTimeout|SomeConnectionsFail|NotForwarded|NoAnswer\"}" $own }}
 {{- /* A BGP router can drop the test, or send it back, although its clients are served. */}}
 {{- $failsTest = printf "%s unless on (namespace, service) metallb_speaker_announced{%s,protocol=\"bgp\"}" $failsTest $own }}
+{{- $failsTest = printf "(%s) or herald_service_state{%s,reason=\"ConnectionRefused\"}" $failsTest $own }}
 {{- $alreadyDown := "ALERTS{alertname=\"HeraldServiceDown\",alertstate=\"firing\"}" }}
 
 {{- /*
@@ -130,7 +131,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $fullname }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "herald.labels" $ | nindent 4 }}
     {{- with .additionalLabels }}

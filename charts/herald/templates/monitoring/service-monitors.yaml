@@ -4,13 +4,13 @@
 {{- range $component := list "controller" "speaker" }}
 {{- if (index $.Values $component).enabled }}
 {{- $own := index $monitor $component }}
-{{- $service := printf "%s-%s-monitor-service" (include "herald.fullname" $) $component }}
+{{- $service := include "herald.serviceName" (list $ (printf "-%s-monitor-service" $component)) }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $service }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include (printf "herald.%s.labels" $component) $ | nindent 4 }}
     name: {{ $service }}
@@ -27,7 +27,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "herald.fullname" $ }}-{{ $component }}-monitor
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include (printf "herald.%s.labels" $component) $ | nindent 4 }}
     {{- with $own.additionalLabels }}
@@ -40,7 +40,7 @@ metadata:
 spec:
   jobLabel: {{ $monitor.jobLabel | quote }}
   namespaceSelector:
-    matchNames: [{{ $.Release.Namespace }}]
+    matchNames: [{{ $.Release.Namespace | quote }}]
   selector:
     matchLabels:
       name: {{ $service }}

@@ -48,7 +48,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.speaker.labels" . | nindent 4 }}
 rules:
@@ -86,7 +86,7 @@ rules:
   # Read the speakers' key, if the pod started before the controller created it.
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [{{ include "herald.secretName" . }}]
+    resourceNames: [{{ include "herald.secretName" . | quote }}]
     verbs: [get]
   # Report errors in the configuration.
   - apiGroups: [metallb.io]
@@ -105,7 +105,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.speaker.labels" . | nindent 4 }}
 roleRef:

@@ -3,8 +3,8 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "herald.speaker.serviceAccountName" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "herald.speaker.serviceAccountName" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.speaker.labels" . | nindent 4 }}
   {{- with .Values.speaker.serviceAccount.annotations }}

@@ -5,7 +5,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "herald.fullname" . }}-test
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "herald.labels" . | nindent 4 }}
     app.kubernetes.io/component: test
@@ -15,14 +15,14 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   # It may read Services.
-  serviceAccountName: {{ include "herald.controller.serviceAccountName" . }}
+  serviceAccountName: {{ include "herald.controller.serviceAccountName" . | quote }}
   restartPolicy: Never
   {{- with .Values.imagePullSecrets }}
   imagePullSecrets: {{ toJson . }}
   {{- end }}
   containers:
     - name: test
-      image: {{ include "herald.image" . }}
+      image: {{ include "herald.image" . | quote }}
       {{- with (.Values.image).pullPolicy }}
       imagePullPolicy: {{ . }}
       {{- end }}
