@@ -12,7 +12,7 @@ import {
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explainCluster, webWith } from "../summary/report-fake.ts";
 
-describe("a dual-stack Service whose test has worked", () => {
+describe("a dual-stack Service with a leader", () => {
   const lan = { name: "eth0", addresses: ["10.0.0.11/24"] };
   const blocked = { addressesWithoutInterface: ["fd00::1"] };
 
@@ -43,6 +43,13 @@ describe("a dual-stack Service whose test has worked", () => {
     [[{ ...lan, hasIpv6: true }]],
     [[lan, { name: "eth1", addresses: ["fd00::11/64"], hasIpv6: true }]],
   ])("is reachable with the interfaces %j", (interfaces) => {
+    expect(webIf({ interfaces })).toMatch(/^reachable/);
+  });
+
+  test("is uncertain if a router may lead to another interface, until a test shows it", () => {
+    const interfaces = [lan, { name: "eth1", addresses: ["fd09::11/64"], hasIpv6: true }];
+    const l2Statuses = [l2Status("web", "node1", "FirstInRank", "OtherNetwork")];
+    expect(webIf({ interfaces }, { l2Statuses })).toMatch(/^uncertain NoUsableInterface: .* eth0/);
     expect(webIf({ interfaces })).toMatch(/^reachable/);
   });
 

@@ -6,8 +6,10 @@ import type { ServiceInfo } from "../../placement/eligibility.ts";
 import { advertisementsFor } from "../../placement/service-pool.ts";
 import { shell } from "../../shell-command.ts";
 import { subnetsOf } from "../../status/reported-subnets.ts";
+import type { ReportedInterface } from "../../status/speaker-status.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { listOf } from "../wording.ts";
+import type { ServiceWithLeader } from "./connection-result.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import { poolOfService } from "./service-state.ts";
 
@@ -34,20 +36,23 @@ export function explainInterfaces(
 
 /** Finds an address that the leader can't announce, although it announces the other one. */
 export function missingAddressOf(
-  node: string,
-  info: ServiceInfo,
+  { info, leader: { node, test } }: ServiceWithLeader,
   cluster: ClusterInfo,
 ): MissingAddress | undefined {
   const { addressesWithoutInterface = [] } = cluster.reports.byNode.get(node) ?? {};
   const address = addressesWithoutInterface.find((each) => info.ingress.includes(each));
-  if (address === undefined) return addressWithoutIpv6(node, info, cluster);
-  return { address, fault: explainNoInterface({ node, address }, info, cluster) };
+  if (address !== undefined) {
+    return { address, fault: explainNoInterface({ node, address }, info, cluster) };
+  }
+  const missing = addressWithoutIpv6(node, info, cluster);
+  const isRefuted = missing?.fault.extent === "uncertain" && test?.result === "Connected";
+  return isRefuted ? undefined : missing;
 }
 
 /**
  * Finds an IPv6 address whose family is off in the network of the Service's IPv4 address. The
  * speaker then announces it on whatever interface has IPv6, such as a bridge of pods. If one of
- * those has a routable IPv6 address, or the user names it, it may be the right one.
+ * those has a routable IPv6 address, a router may send clients there, so the fault is `uncertain`.
  */
 function addressWithoutIpv6(
   node: string,
@@ -56,24 +61,34 @@ function addressWithoutIpv6(
 ): MissingAddress | undefined {
   const addresses = info.ingress.filter((each) => each !== undefined);
   const address = addresses.find(isIpv6);
-  if (address === undefined) return undefined;
-  const ipv4 = tryParseIpAddress(addresses.find((each) => !isIpv6(each)) ?? "");
-  if (ipv4 === undefined) return undefined;
+  const ipv4 = addresses.find((each) => !isIpv6(each));
+  if (address === undefined || ipv4 === undefined) return undefined;
 
   const { interfaces = [] } = cluster.reports.byNode.get(node) ?? {};
-  const onLink = interfaces.filter((each) =>
-    subnetsOf(each).some((subnet) => rangeContains(subnet, ipv4)),
-  );
+  const onLink = inSubnetOf(ipv4, interfaces);
   if (onLink.length === 0 || onLink.some(({ hasIpv6 }) => hasIpv6)) return undefined;
-  const isRoutable = interfaces.flatMap(subnetsOf).some(({ family }) => family === "IPv6");
-  if (isRoutable || limitingAdvertisements(node, info, cluster).length > 0) return undefined;
+  const hasOwnNetwork =
+    inSubnetOf(address, interfaces).length > 0 ||
+    limitingAdvertisements(node, info, cluster).length > 0;
+  if (hasOwnNetwork) return undefined;
+  const mayBeRouted = interfaces.flatMap(subnetsOf).some(({ family }) => family === "IPv6");
   const names = listOf(onLink.map(({ name }) => name));
   const fault = unreachable(
     "NoUsableInterface",
-    `${node} can't announce ${address} on ${names}, because IPv6 is off there.`,
+    `${node} can't announce ${address} on ${names}, because IPv6 is off there.` +
+      (mayBeRouted ? " Clients reach it only if a router sends them to another interface." : ""),
     "Turn IPv6 on for that interface, or remove IPv6 from the ipFamilies of the Service.",
   );
-  return { address, fault };
+  return { address, fault: mayBeRouted ? { ...fault, extent: "uncertain" } : fault };
+}
+
+function inSubnetOf(
+  address: string,
+  interfaces: readonly ReportedInterface[],
+): ReportedInterface[] {
+  const ip = tryParseIpAddress(address);
+  if (ip === undefined) return [];
+  return interfaces.filter((each) => subnetsOf(each).some((subnet) => rangeContains(subnet, ip)));
 }
 
 function explainNoInterface(
