@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { HttpRefusal } from "./json-server.ts";
-import { decodeAdmissionReview, ReviewError } from "./review.ts";
+import { decodeAdmissionReview, encodeAdmissionReview, ReviewError } from "./review.ts";
 import { webhookRoutes } from "./routes.ts";
 
 const envelope = { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview" };
@@ -143,4 +143,9 @@ test("whatever is sent, the answer is an answer or a refusal", async () => {
     { numRuns: 1000 },
   );
   expect(answered, "no input came so far").toBeGreaterThan(0);
+});
+
+test("a long warning ends after a whole word", () => {
+  const review = encodeAdmissionReview({ uid: "u" }, { warnings: ["words ".repeat(100)] });
+  expect(review).toMatchObject({ response: { warnings: [`${"words ".repeat(41)}words...`] } });
 });

@@ -11,9 +11,8 @@ const LABEL_VALUE = /^[a-z0-9]([-\w.]{0,61}[a-z0-9])?$/i;
 const DIGITS = 4_711;
 
 /** Values with all optional objects, in which `name` is used wherever the user chooses a name. */
-function valuesWith(name: string): string {
+function valuesWith(name: string, serviceAccount = {}): string {
   const on = { enabled: true };
-  const serviceAccount = { name };
   const monitors = { podMonitor: on, serviceMonitor: on, prometheusRule: on, grafanaDashboard: on };
   return JSON.stringify({
     nameOverride: name,
@@ -31,7 +30,8 @@ function leavesOf(value: unknown): unknown[] {
 
 test.skipIf(!hasHelm)("a name of digits stays a text everywhere", () => {
   const name = String(DIGITS);
-  const objects = renderedObjects({ release: name, namespace: name, values: valuesWith(name) });
+  const values = valuesWith(name, { name });
+  const objects = renderedObjects({ release: name, namespace: name, values });
   const withNumber = objects.filter((object) => leavesOf(object).includes(DIGITS));
   expect(withNumber.map(({ kind }) => kind)).toEqual([]);
   expect(leavesOf(objects)).toContain(name);
