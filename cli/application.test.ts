@@ -128,6 +128,10 @@ describe("kubectl herald status", () => {
   });
 
   test("names a namespace without Herald", async () => {
+    expect(await herald("status --herald-namespace a=b")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('No namespace can have the name "a=b"'),
+    });
     expect(await herald("status --herald-namespace typo")).toMatchObject({
       code: 2,
       err: expect.stringContaining("Herald has no pods in the namespace typo."),

@@ -2,8 +2,10 @@
  * The flags of every command that reads a cluster. They work like kubectl's flags of the same
  * names.
  */
-import type { FlagParametersForType } from "@stricli/core";
-import type { CliContext } from "../context.ts";
+import type { FlagParametersForType, TypedFlagParameter } from "@stricli/core";
+import { isDnsName } from "../../lib/net/dns-name.ts";
+import { quoteMistyped } from "../../lib/typing-mistakes.ts";
+import { type CliContext, CliError } from "../context.ts";
 import { contextNames, namespaceNames } from "./completions.ts";
 import { optionalText, toggle } from "./flags.ts";
 
@@ -21,16 +23,24 @@ export interface ClusterFlags {
   readonly heraldNamespace?: string;
 }
 
+/** The flag --herald-namespace. Its value is checked, because it goes into field selectors. */
+export function ownNamespaceFlag(
+  brief: string,
+): TypedFlagParameter<string | undefined, CliContext> {
+  const parse = (text: string): string => {
+    if (isDnsName(text)) return text;
+    throw new CliError(`No namespace can have the name ${quoteMistyped(text)}. Correct it.`);
+  };
+  const proposeCompletions = namespaceNames;
+  return { kind: "parsed", parse, optional: true, placeholder: "name", brief, proposeCompletions };
+}
+
 /** The definitions and help texts of the flags in `ClusterFlags`. */
 export const clusterFlags: FlagParametersForType<ClusterFlags, CliContext> = {
   output: { kind: "enum", values: OUTPUTS, default: "table", brief: "Output format" },
   namespace: optionalText("name", "Namespace of the Services", namespaceNames),
   allNamespaces: toggle("Use the Services of all namespaces"),
-  heraldNamespace: optionalText(
-    "name",
-    "Namespace of Herald, if the plugin can't find it by itself",
-    namespaceNames,
-  ),
+  heraldNamespace: ownNamespaceFlag("Namespace of Herald, if the plugin can't find it by itself"),
   kubeconfig: optionalText("file", "Kubeconfig file. Defaults to the one that kubectl uses"),
   context: optionalText("name", "Kubeconfig context to use", contextNames),
 };

@@ -103,7 +103,7 @@ test("a controller waits for the Lease of 0.1.0, and then takes it over", async 
 test("the chart has the names of 0.1.0 for the Lease and the Secrets", () => {
   const chart = readFileSync(new URL("../chart/snapshots/defaults.yaml", import.meta.url), "utf8");
   for (const { metadata } of [OBJECTS.lease, OBJECTS.memberlistSecret, OBJECTS.webhookSecret]) {
-    expect(chart).toMatch(new RegExp(`resourceNames: \\[.*\\b${metadata.name}[,\\]]`));
+    expect(chart).toMatch(new RegExp(`resourceNames: \\[.*\\b${metadata.name}"?[,\\]]`));
   }
 });
 
