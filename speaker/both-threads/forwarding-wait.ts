@@ -13,7 +13,7 @@ import { familyOf } from "../../lib/net/ip-address.ts";
 import type { ClientSample } from "../../lib/placement/client-sample.ts";
 import { HANDOVER_MS } from "../election/timing.ts";
 import type { ClientConnection } from "../linux/probes/forwarding-probe.ts";
-import { type Instant, isDue } from "../state-machine/machine.ts";
+import { type Instant, isDue, isWithin } from "../state-machine/machine.ts";
 
 /**
  * Time between two forwarding probes of an address that waits. A longer time delays the
@@ -96,6 +96,8 @@ export class ForwardingWait {
    */
   readonly #probed = new Map<string, Probed>();
   #probeAt: Instant | undefined;
+  /** When a probe last found no rule of kube-proxy on this node. */
+  #lackedKubeProxyAt: Instant | undefined;
   /** Timeouts since kube-proxy was last seen to add a rule. */
   #timeouts = 0;
 
@@ -109,8 +111,14 @@ export class ForwardingWait {
    * announcement.
    */
   begin(address: string, sample: ClientSample, now: Instant): void {
+    // Thousands of addresses can begin at once, and kube-proxy doesn't appear among them.
+    if (isWithin(PROBE_INTERVAL_MS, this.#lackedKubeProxyAt, now)) return;
     const connection = connectionTo(address, sample);
-    if (this.#system.isForwarded(connection) || !this.hasKubeProxy()) return;
+    if (this.#system.isForwarded(connection)) return;
+    if (!this.hasKubeProxy()) {
+      if (this.apiService !== undefined) this.#lackedKubeProxyAt = now;
+      return;
+    }
     const until = now + MAX_FORWARDING_WAIT_MS;
     this.#probed.set(address, { connection, until, timeoutsBefore: this.#timeouts });
     this.#probeAt ??= now + PROBE_INTERVAL_MS;

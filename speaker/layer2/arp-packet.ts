@@ -3,16 +3,16 @@
  * 894 for the frame.
  */
 
-import { type IpAddress, ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
+import { type IpAddress, ipAddressToBytes } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import {
   MAC_LENGTH,
   type MacAddress,
-  macAddressFromBytes,
+  macAddressAt,
   macAddressToBytes,
 } from "../wire/mac-address.ts";
-import { readToken, TOKEN_LENGTH } from "./probe-token.ts";
+import { readToken } from "./probe-token.ts";
 
 /** The values of an ARP packet's operation field (`ar$op` in RFC 826). */
 export const ArpOperation = { request: 1, reply: 2 } as const;
@@ -54,8 +54,8 @@ export const ARP_FRAME_LENGTH = 42;
  */
 export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
   const reader = new ByteReader(bytes, { clause: "RFC 826 Packet format" });
-  const ethernetDestination = macAddressFromBytes(reader.bytes(MAC_LENGTH));
-  const ethernetSource = macAddressFromBytes(reader.bytes(MAC_LENGTH));
+  const ethernetDestination = readMac(reader, bytes);
+  const ethernetSource = readMac(reader, bytes);
   const etherType = reader.u16();
   if (VLAN_ETHER_TYPES.includes(etherType)) {
     throw reader.error("frame has a VLAN tag", "IEEE 802.1Q 9.6");
@@ -98,17 +98,25 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
       "RFC 826 Packet Reception, ar$op",
     );
   }
-  const packet: ArpPacket = {
+  return {
     ethernetDestination,
     ethernetSource,
     operation,
-    senderHardwareAddress: macAddressFromBytes(reader.bytes(MAC_LENGTH)),
-    senderProtocolAddress: ipAddressFromBytes(reader.bytes(IPV4_LENGTH)),
-    targetHardwareAddress: macAddressFromBytes(reader.bytes(MAC_LENGTH)),
-    targetProtocolAddress: ipAddressFromBytes(reader.bytes(IPV4_LENGTH)),
+    senderHardwareAddress: readMac(reader, bytes),
+    senderProtocolAddress: readIpv4(reader),
+    targetHardwareAddress: readMac(reader, bytes),
+    targetProtocolAddress: readIpv4(reader),
+    token: readToken(bytes, ARP_FRAME_LENGTH),
   };
-  const token = readToken(bytes.subarray(ARP_FRAME_LENGTH));
-  return token === undefined ? packet : { ...packet, token };
+}
+
+function readMac(reader: ByteReader, bytes: Uint8Array): MacAddress {
+  reader.skip(MAC_LENGTH);
+  return macAddressAt(bytes, reader.offset - MAC_LENGTH);
+}
+
+function readIpv4(reader: ByteReader): IpAddress {
+  return { family: "IPv4", value: BigInt(reader.u32()) };
 }
 
 /**
@@ -117,7 +125,7 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
  * @throws RangeError when a protocol address is not IPv4.
  */
 export function encodeArpPacket(packet: ArpPacket): Uint8Array {
-  const writer = new ByteWriter(ARP_FRAME_LENGTH + TOKEN_LENGTH)
+  const writer = new ByteWriter(ARP_FRAME_LENGTH + (packet.token?.length ?? 0))
     .bytes(macAddressToBytes(packet.ethernetDestination))
     .bytes(macAddressToBytes(packet.ethernetSource))
     .u16(ETHER_TYPE_ARP)

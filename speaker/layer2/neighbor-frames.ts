@@ -61,11 +61,17 @@ export function subnetOf(own: IpAddress, prefixLength: number): Subnet {
   return { own, mask: ((1n << BigInt(prefixLength)) - 1n) << BigInt(bits - prefixLength) };
 }
 
+/** The results of `subnetsOf`. Each step of each VIP needs them, and addresses rarely change. */
+const knownSubnets = new WeakMap<readonly OwnAddress[], readonly Subnet[]>();
+
 /** The subnets of an interface with these addresses. */
-export function subnetsOf(addresses: readonly OwnAddress[]): Subnet[] {
-  return addresses.map(({ address, prefixLength }) =>
-    subnetOf(parseIpAddress(address), prefixLength),
-  );
+export function subnetsOf(addresses: readonly OwnAddress[]): readonly Subnet[] {
+  let subnets = knownSubnets.get(addresses);
+  if (subnets === undefined) {
+    subnets = addresses.map((each) => subnetOf(parseIpAddress(each.address), each.prefixLength));
+    knownSubnets.set(addresses, subnets);
+  }
+  return subnets;
 }
 
 /** This host's address in the target's subnet. Undefined if none of `subnets` contains it. */

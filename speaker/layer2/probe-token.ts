@@ -53,9 +53,10 @@ export function createProbeToken(random: Random): Uint8Array {
  * Returns a copy of the token at the start of an ARP frame's padding or of a Nonce option.
  * Undefined if the bytes aren't a token.
  */
-export function readToken(bytes: Uint8Array): Uint8Array | undefined {
-  const hasMagic = MAGIC.every((byte, at) => bytes[at] === byte);
-  return hasMagic && bytes.length >= TOKEN_LENGTH ? bytes.slice(0, TOKEN_LENGTH) : undefined;
+export function readToken(bytes: Uint8Array, start = 0): Uint8Array | undefined {
+  const end = start + TOKEN_LENGTH;
+  const isToken = bytes.length >= end && MAGIC.every((byte, at) => bytes[start + at] === byte);
+  return isToken ? bytes.slice(start, end) : undefined;
 }
 
 /** The token with which a leader replies to a probe. */

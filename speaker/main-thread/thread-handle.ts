@@ -92,7 +92,7 @@ class PacketThread implements PacketThreadHandle {
       transferList: [data.inbox, data.outbox],
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
     });
-    this.#fromThread.port1.on("message", (output: PacketThreadOutput) => this.#receive(output));
+    this.#fromThread.port1.on("message", (outputs: PacketThreadOutput[]) => this.#receive(outputs));
     this.#worker.on("error", (error) => {
       this.#failure = error instanceof Error ? error : new Error(String(error), { cause: error });
     });
@@ -140,12 +140,14 @@ class PacketThread implements PacketThreadHandle {
     }
   }
 
-  #receive(output: PacketThreadOutput): void {
-    if (output.kind === "batchRead") {
-      this.#queue.acknowledge();
-      if (!this.#isStopping) this.#postBatches();
-    } else {
-      this.#options.onMessage(output);
+  #receive(outputs: readonly PacketThreadOutput[]): void {
+    for (const output of outputs) {
+      if (output.kind === "batchRead") {
+        this.#queue.acknowledge();
+        if (!this.#isStopping) this.#postBatches();
+      } else {
+        this.#options.onMessage(output);
+      }
     }
   }
 
@@ -159,7 +161,7 @@ class PacketThread implements PacketThreadHandle {
     for (;;) {
       const queued = receiveMessageOnPort(port);
       if (queued === undefined) break;
-      this.#receive(queued.message as PacketThreadOutput);
+      this.#receive(queued.message as PacketThreadOutput[]);
     }
     port.close();
     if (!this.#isStopping || this.#failure !== undefined) this.#options.onExit(this.#failure);

@@ -14,9 +14,9 @@ export class MacAddressError extends Error {
   override readonly name = "MacAddressError";
 }
 
-const HEX: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
-  byte.toString(16).padStart(2, "0"),
-);
+const DIGITS = "0123456789abcdef";
+/** The character codes of the address that `macAddressAt` is writing. */
+const codes = Array.from("00:00:00:00:00:00", (character) => character.charCodeAt(0));
 
 /**
  * Parses six hexadecimal octets separated by colons or dashes, either case.
@@ -39,9 +39,18 @@ export function macAddressFromBytes(bytes: Uint8Array): MacAddress {
   if (bytes.length !== MAC_LENGTH) {
     throw new MacAddressError(`a MAC address has ${MAC_LENGTH} bytes, not ${bytes.length}`);
   }
-  let text = "";
-  for (const byte of bytes) text += (text === "" ? "" : ":") + HEX[byte];
-  return text as MacAddress;
+  return macAddressAt(bytes, 0);
+}
+
+/** The canonical text of the 6 bytes from `start` on, without a copy of them. They must exist. */
+export function macAddressAt(bytes: Uint8Array, start: number): MacAddress {
+  // One call makes a flat string. A concatenation would be flattened at its first comparison.
+  for (let index = 0; index < MAC_LENGTH; index++) {
+    const byte = bytes[start + index] ?? 0;
+    codes[3 * index] = DIGITS.charCodeAt(byte >> 4);
+    codes[3 * index + 1] = DIGITS.charCodeAt(byte & 15);
+  }
+  return String.fromCharCode(...codes) as MacAddress;
 }
 
 /** The 6 bytes of an address, in the order of transmission. */

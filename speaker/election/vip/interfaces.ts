@@ -3,7 +3,7 @@
  * Otherwise, the interfaces in the VIP's subnet do, or all usable ones if the node has none in that
  * subnet. The remaining interfaces can still answer single clients: see `layer2/reverse-path.ts`.
  */
-import { familyOf, isIpv6, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { isIpv6, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import {
   type InterfaceMatch,
   type InterfaceNames,
@@ -185,6 +185,5 @@ export function isInSubnet(
   { addresses = [] }: Pick<NetworkInterface, "addresses">,
   address: string,
 ): boolean {
-  const sameFamily = addresses.filter((each) => familyOf(each.address) === familyOf(address));
-  return ownAddressFor(subnetsOf(sameFamily), parseIpAddress(address)) !== undefined;
+  return ownAddressFor(subnetsOf(addresses), parseIpAddress(address)) !== undefined;
 }
