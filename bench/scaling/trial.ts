@@ -72,14 +72,14 @@ export class Trial {
     const begin = await this.#startController();
     const assignedAt = await this.#untilAssigned(this.#services, begin);
     this.#report("controller", "assigned", (assignedAt - begin) / 1000);
-    await this.#untilQuiet(SHORT_QUIET_MS);
+    await this.#untilQuiet();
     await this.#timeSpeakers("answering", () => this.#untilAllAnswer());
   }
 
   /** Starts the programs on Services that have addresses, and times the arrival of the routes. */
   async startWithBgp(router: Router): Promise<void> {
     await this.#startController();
-    await this.#untilQuiet(SHORT_QUIET_MS);
+    await this.#untilQuiet();
     await this.#timeSpeakers("routed", () => router.untilPrefixes(this.#services.count));
   }
 
