@@ -32,6 +32,8 @@ export interface EventRecorderOptions {
   readonly component: string;
   /** `source.host`: the name of the node or pod. */
   readonly host?: string | undefined;
+  /** Each write waits for this, so that more urgent work can come first. */
+  readonly turn?: () => Promise<void>;
 }
 
 /**
@@ -196,10 +198,11 @@ export class EventRecorder {
   async #writeAll(): Promise<void> {
     // Yield first, so that repeats that are recorded right after each other result in one write.
     await Promise.resolve();
-    const { clock } = this.#options;
+    const { clock, turn } = this.#options;
     const retries = new RetryBackoff(clock, RETRY_MS);
     for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
+      await turn?.();
       if (entry.isStillTrue?.() === false) continue;
       try {
         await this.#write(entry, event);

@@ -88,6 +88,8 @@ export type FromPacketThread =
   | { readonly kind: "interfaces"; readonly interfaces: readonly NetworkInterface[] }
   /** The packet thread has applied all changes of the address table that were sent so far. */
   | { readonly kind: "tableApplied" }
+  /** The first VIP has begun to wait for a leader, or the last one has stopped waiting. */
+  | { readonly kind: "electing"; readonly isElecting: boolean }
   | {
       readonly kind: "counters";
       readonly addresses: readonly AddressCounters[];

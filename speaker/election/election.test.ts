@@ -26,6 +26,14 @@ describe("a speaker that starts", () => {
     expect(cluster.moves()).toEqual(["1105 a leads FirstInRank"]);
   });
 
+  test("is electing until the VIP has a leader, whichever node that is", () => {
+    const cluster = new FakeCluster("ab").start("a").start("b").runUntil(1_100);
+    const electing = (): boolean[] => ["a", "b"].map((node) => cluster.election(node).isElecting);
+    expect(electing()).toEqual([true, true]);
+    cluster.runUntil(1_200);
+    expect(electing()).toEqual([false, false]);
+  });
+
   test("leaves a new VIP to a better candidate that starts a little later", () => {
     const cluster = new FakeCluster("ab").start("b").runUntil(500).start("a").runUntil(5_000);
     expect(cluster.moves()).toEqual(["1605 a leads FirstInRank"]);

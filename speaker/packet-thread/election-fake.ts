@@ -22,6 +22,7 @@ export abstract class FakeElector implements Elector {
   readonly isIsolated = false;
   readonly isRecovering = false;
   readonly isKernelSilent = false;
+  isElecting = false;
   identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
 
   /** The outputs for one input, without the announcements that follow from them. */

@@ -59,7 +59,7 @@ let batchesTaken: number;
 let beats: number;
 let trims: number;
 
-function start(): PacketLoop {
+function start(elector = new EagerElector("node1")): PacketLoop {
   return new PacketLoop(
     { exclude: [/^docker/], nodeAddress: "192.0.2.1" },
     {
@@ -93,7 +93,7 @@ function start(): PacketLoop {
         trims += 1;
       },
       counters: new PacketCounters(),
-      elector: new EagerElector("node1"),
+      elector,
       electionIo: new FakeElectionIo(),
     },
   );
@@ -178,6 +178,19 @@ function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters
 }
 
 describe("loop", () => {
+  test("reports the beginning and the end of an election once", () => {
+    const elector = new EagerElector("node1");
+    const loop = start(elector);
+    for (const isElecting of [false, true, false]) {
+      elector.isElecting = isElecting;
+      runIterations(loop);
+    }
+    expect(posted.slice(1)).toEqual([
+      { kind: "electing", isElecting: true },
+      { kind: "electing", isElecting: false },
+    ]);
+  });
+
   test("reports its interfaces first, and reads a table that was queued before its start", () => {
     batch([row("192.0.2.80")], [], true);
     const loop = start();

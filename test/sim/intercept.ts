@@ -27,6 +27,9 @@ export function intercept(elector: Elector, wrap: Wrap): Elector {
     get isRecovering() {
       return elector.isRecovering;
     },
+    get isElecting() {
+      return elector.isElecting;
+    },
     get isKernelSilent() {
       return elector.isKernelSilent;
     },

@@ -1,6 +1,7 @@
-import { afterEach, describe, expect, test } from "vitest";
-import { bgpPeers, nodes, services } from "../../../lib/kube/objects.ts";
-import { BATCH_MS } from "../table/table-reconciler.ts";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { bgpPeers, ipAddressPools, nodes, services } from "../../../lib/kube/objects.ts";
+import { BATCH_MS, TableReconciler } from "../table/table-reconciler.ts";
+import { PACE_MS } from "../write-pacer.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
@@ -50,6 +51,38 @@ describe("Speaker, when many Services change", () => {
     await clock.advance(1);
     expect(deltas().slice(before)).toStrictEqual([["172.20.255.201"]]);
   });
+});
+
+test("reads the Services again for a change of a pool's spec, but not of its status", async () => {
+  const { api, clock } = await started();
+  const reads = vi.spyOn(TableReconciler.prototype, "servicesOutside");
+  const metadata = { name: "second", namespace };
+  const spec = { addresses: ["172.20.254.0/24"] };
+  api.put(ipAddressPools, { metadata, spec });
+  await clock.advance(1_000);
+  expect(reads).toHaveBeenCalledTimes(3);
+  api.put(ipAddressPools, { metadata, spec, status: { assignedIPv4: 1 } });
+  await clock.advance(1_000);
+  expect(reads).toHaveBeenCalledTimes(3);
+  reads.mockRestore();
+});
+
+test("while VIPs wait for a leader, statuses and events are written only slowly", async () => {
+  const { api, clock, threads } = await started();
+  const tell = (isElecting: boolean): void => {
+    for (const thread of threads.values()) thread.tell({ kind: "electing", isElecting });
+  };
+  const writes = (kind: string): number =>
+    api.calls.filter(({ verb, plural }) => plural === kind && /create|patch/.test(verb)).length;
+  api.calls.length = 0;
+  tell(true);
+  for (let last = 210; last < 250; last++) addService(api, `new${last}`, `172.20.255.${last}`);
+  await clock.advance(PACE_MS + 2 * BATCH_MS);
+  // Each speaker writes one event, and two statuses with two requests each.
+  expect([writes("events"), writes("servicel2statuses")]).toEqual([3, 12]);
+  tell(false);
+  await clock.advance(1);
+  expect([writes("events"), writes("servicel2statuses")]).toEqual([40, 80]);
 });
 
 test("only a few speakers delete the session states of a node that is down", async () => {
