@@ -31,6 +31,17 @@ export class MapPage {
     return (boxes ?? []) as NodeBox[];
   }
 
+  /** The entries under Failovers that are no handovers, each with its time. */
+  async failovers(): Promise<string[]> {
+    await this.#browser.evaluate(`{
+      const more = document.querySelector(".timeline > .more");
+      if (more?.textContent.includes("more")) more.click();
+    }`);
+    return (await this.#browser.evaluate(
+      '[...document.querySelectorAll(".incident.error summary")].map((each) => each.textContent)',
+    )) as string[];
+  }
+
   /** Waits until all nodes are up, and returns the one with the VIP that the client uses. */
   waitForLeader(): Promise<NodeBox> {
     const leader = async (): Promise<NodeBox | false | undefined> => {

@@ -39,6 +39,11 @@ test("keeps apart other nodes, other reasons, and other times", () => {
   ]);
 });
 
+test("tells Services of the same name apart", () => {
+  const [incident] = incidentsOf([move(10, "a"), move(10, "a", { service: "staging/a" })]);
+  expect(incident?.message).toBe("a and staging/a failed over from node1 to node2.");
+});
+
 test("leaves out a first election, but not a failover from an unknown node", () => {
   const { from: _, ...unknown } = move(10, "a");
   const incidents = incidentsOf([unknown, { ...unknown, reason: "FirstInRank" }]);

@@ -68,7 +68,9 @@ function describe(moves: Burst): string {
   const [{ from = "another node", reason }] = moves;
   const services = new Set(moves.map(({ service }) => service));
   const targets = new Set(moves.map(({ to }) => to));
-  const what = namesOrCount([...services].map(shortName), "Service");
+  // Other namespaces stay, because several of them can have a Service of the same name.
+  const names = [...services].map((service) => service.replace(/^default\//, ""));
+  const what = namesOrCount(names, "Service");
   const where = namesOrCount([...targets], "node");
   if (reason === FAILOVER) return `${what} failed over from ${from} to ${where}.`;
   if (reason === "HandedOver") return `${from} handed ${what} over to ${where}.`;
