@@ -54,7 +54,8 @@ export function describeProblem(problem: Problem): string {
   const { message, nextStep, command } = problem;
   const where = command === undefined ? "" : " The command is under Problems.";
   const name = subjectName(problem);
-  const prefix = message.startsWith(`${name} `) ? "" : `${name}: `;
+  const isNamed = message.startsWith(`${name} `) || problem.reason === "NodeNotReady";
+  const prefix = isNamed ? "" : `${name}: `;
   return `${prefix}${message} ${nextStep}${where}`;
 }
 
