@@ -1,6 +1,6 @@
 /** The top of the page: the name of the cluster, the search, and its state in one line. */
 import type { JSX } from "preact";
-import { useContext, useEffect, useRef } from "preact/hooks";
+import { useContext, useLayoutEffect, useRef } from "preact/hooks";
 import { TEST_SCOPE } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
@@ -26,7 +26,7 @@ interface TopBarProps {
 export function TopBar({ cluster, server, query, onQuery, onEnter }: TopBarProps): JSX.Element {
   const isLive = useContext(OfflineContext) === undefined;
   const input = useRef<HTMLInputElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const focusOnSlash = (event: KeyboardEvent): void => {
       if (event.key !== "/" || event.target === input.current) return;
       event.preventDefault();
@@ -88,7 +88,7 @@ export function Headline({ report }: { readonly report: PageReport }): JSX.Eleme
       ? summaryOf(report)
       : { tone: "error", title: `This page isn't live. It shows the state of ${since}.` };
   const tab = `${since === undefined ? count : `Offline since ${since} - `}${cluster} - Herald`;
-  useEffect(() => showInTab(tab, tone), [tab, tone]);
+  useLayoutEffect(() => showInTab(tab, tone), [tab, tone]);
   return (
     <div class="banner">
       <div class={`headline ${tone}`} role="status">

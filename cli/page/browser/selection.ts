@@ -1,6 +1,6 @@
 /** What the user has clicked. The map highlights the selection, and the side panel explains it. */
 import { createContext } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Subject } from "../model/search.ts";
 
 /** The Service, node, or router that the user has selected. */
@@ -45,7 +45,7 @@ export function useSelection(): [Selection | undefined, Select] {
       },
     };
   }, []);
-  useEffect(() => {
+  useLayoutEffect(() => {
     addEventListener("popstate", onPopState);
     return () => removeEventListener("popstate", onPopState);
   }, []);

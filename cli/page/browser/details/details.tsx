@@ -1,6 +1,6 @@
 /** The panel that explains the selected Service, node, or router. */
 import type { JSX } from "preact";
-import { useContext, useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { useContext, useLayoutEffect, useRef } from "preact/hooks";
 import type { PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import { concerns } from "../../model/summary.ts";
@@ -24,7 +24,7 @@ export function Details(props: DetailsProps): JSX.Element {
   const select = useContext(SelectContext);
   const panel = useRef<HTMLElement>(null);
   useFocusWhileOpen(panel, props.selection);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const closeOnEscape = ({ key }: KeyboardEvent): void => {
       if (key === "Escape") select(undefined);
     };
