@@ -8,8 +8,8 @@
  * - `--only=herald` or `--only=metallb`.
  * - `--nodes=3`: the number of speakers.
  * - `--node-options=--cpu-prof,--cpu-prof-dir=/tmp/profiles`: for Herald's programs.
- * - `--skip=layer2,costs,churn,power,restart,new,bgp,withdrawal`: leaves out steps. A run that skips
- *   `costs` measures only times, and is much shorter.
+ * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `new`, `bgp`, or
+ *   `withdrawal`. Without `costs`, the run measures only times, and is much shorter.
  *
  * This file makes the network. `inside.ts` does the rest, on the control host.
  */
