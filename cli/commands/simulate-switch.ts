@@ -5,7 +5,12 @@ import { simulateSwitch } from "../../lib/diagnosis/switch/simulate-switch.ts";
 import { readWith } from "../cluster/open-cluster.ts";
 import { readMetalLbCluster } from "../cluster/read-for-switch.ts";
 import { type CliContext, CliError } from "../context.ts";
-import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import {
+  clusterAliases,
+  type ClusterFlags,
+  clusterWideFlags,
+  ownNamespaceFlag,
+} from "../input/cluster-flags.ts";
 import { optionalText } from "../input/flags.ts";
 import { parseMetalLbVersion } from "../input/metallb-version.ts";
 import { paragraph, sections } from "../output/blocks.ts";
@@ -25,7 +30,7 @@ export const switchCommand = buildCommand<SwitchFlags, [], CliContext>({
     flags: {
       metallbVersion: optionalText("version", "Version of MetalLB, if its image has no such tag"),
       ...clusterWideFlags,
-      heraldNamespace: optionalText("name", "Namespace of MetalLB, if the plugin can't find it"),
+      heraldNamespace: ownNamespaceFlag("Namespace of MetalLB, if the plugin can't find it"),
     },
     aliases: clusterAliases,
   },

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
+import { shorten } from "../shorten.ts";
 import { CorrectionBackoff } from "./backoff.ts";
 import { isForbidden, type KubeClient } from "./client.ts";
 import { Informer } from "./informer.ts";
@@ -116,10 +117,10 @@ export class ConfigurationStateWriter {
     this.#errors.set(part, ofPart);
     const errors = [...this.#errors.values()].flat();
     const result = errors.length === 0 ? "Valid" : "Invalid";
-    const errorSummary = errors
-      .map((error) => `configuration error: ${error}`)
-      .join("\n")
-      .slice(0, MAX_SUMMARY);
+    const errorSummary = shorten(
+      errors.map((error) => `configuration error: ${error}`).join("\n"),
+      MAX_SUMMARY,
+    );
     // Don't queue an unchanged result, or else each resync would end the backoff of a failing
     // write.
     if (errorSummary === this.#summary?.errorSummary) return result;

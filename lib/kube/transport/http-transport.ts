@@ -9,6 +9,7 @@ import { messageOf } from "../../error-message.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Logger } from "../../runtime/log.ts";
 import { stallTolerantTimer } from "../../runtime/stall-tolerant-timer.ts";
+import { shorten } from "../../shorten.ts";
 import { isOutage, isUnauthorized, KubeError } from "../client.ts";
 import { ConnectionManager } from "./connection-manager.ts";
 import {
@@ -295,7 +296,7 @@ export function statusError(response: {
     const parsed: unknown = JSON.parse(text);
     if (typeof parsed === "object" && parsed !== null) status = parsed;
   } catch {
-    status = { message: text.slice(0, 500).trim() };
+    status = { message: shorten(text.trim(), 500) };
   }
   const hasRetryAfterHeader = /^\d+$/.test(retryAfter ?? "");
   const reason = status.reason ?? http.STATUS_CODES[code]?.replaceAll(" ", "") ?? "Unknown";
