@@ -3,11 +3,11 @@ import { comparisonTable } from "./comparison.ts";
 import type { Figure } from "./figure.ts";
 
 test.each<[Partial<Figure>, Partial<Figure>, string]>([
-  [{ value: 1.2 }, { value: 5.6 }, "1.2 s | 5.6 s | Herald"],
-  [{ value: 20 }, { value: 0 }, "20.0 s | no outage | **MetalLB**"],
-  [{ value: 0.6 }, { value: 0.2 }, "0.6 s | 0.2 s | neither"],
-  [{ value: 30, gaveUp: true }, { value: 31 }, "not served after 30 s | 31.0 s | **MetalLB**"],
-  [{ value: 0 }, { value: 0, note: "5 closed" }, "no outage | no outage, but 5 closed | neither"],
+  [{ value: 1.2 }, { value: 5.6 }, "1.2 s | 5.6 s"],
+  [{ value: 20 }, { value: 0 }, "20.0 s | **none**"],
+  [{ value: 0.6 }, { value: 0.2 }, "0.6 s | 0.2 s"],
+  [{ value: 30, gaveUp: true }, { value: 31 }, "over 30 s | **31.0 s**"],
+  [{ value: 0 }, { value: 0, note: "5 closed" }, "none | none, but 5 closed"],
 ])("compares %o with %o", (herald, metalLb, cells) => {
   const common = { bench: "situations", case: "Fault", value: 0, unit: "s", samples: 4 };
   const table = comparisonTable([
@@ -16,5 +16,5 @@ test.each<[Partial<Figure>, Partial<Figure>, string]>([
     { ...common, metric: "MetalLB, cuts", value: 40, samples: 1 },
     { ...common, metric: "Herald, cuts", value: 20, samples: 2 },
   ]);
-  expect(table.split("\n").at(-1)).toBe(`| Fault | ${cells} | 4 | 20 | 40 | 2 and 1 |`);
+  expect(table.split("\n").at(-1)).toBe(`| Fault | ${cells} | 20/40 |`);
 });

@@ -1,6 +1,10 @@
 /**
  * Herald under the CPU limit and the memory limit of a container.
  *
+ * First, five speakers have a CPU limit of 100m, and each move of a VIP counts. Then a speaker and
+ * a controller start with a memory limit that is 25% above their size at rest, and an endpoint of
+ * every Service changes twice. Both sizes leave out Node.js's code, which the kernel can reclaim.
+ *
  * Options: `--only=cpu` or `--only=memory`, `--new-services=1000` for the first, and
  * `--services=3000` for the second.
  */

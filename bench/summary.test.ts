@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import * as footprint from "./footprint/cases.ts";
 import { medianFigures, type Recorded, worstRun } from "./results.ts";
 import { SUMMARY_PAGES, withFigures } from "./summary.ts";
 
@@ -12,7 +11,7 @@ test.each(SUMMARY_PAGES)("%s shows the recorded figures", (path) => {
 });
 
 function run(product: string, value: number, rest: Partial<Recorded> = {}): Recorded {
-  const stamp = { date: "2026-01-01T00:00", commit: "abc", machine: "test" };
+  const stamp = { date: "2026-01-01T00:00", commit: "abc", machine: "2 x AMD EPYC, Linux 7.3" };
   const memory = { bench: "footprint", metric: "sum", unit: "MB", samples: 1 };
   return { ...stamp, ...memory, case: `${product}: memory (PSS)`, value, ...rest };
 }
@@ -24,21 +23,8 @@ test("a table shows the median of all runs, if there are at least three", () => 
   ];
   const page = withFigures("<!-- figures: costs -->\nold\n<!-- end -->", medianFigures(runs));
   expect(page).toContain("| Memory on three nodes (PSS) | 305 MB | Not measured | Not measured |");
+  expect(page).toContain("Hardware: 2 cores of AMD EPYC.");
   expect(page).not.toContain("old");
-});
-
-test("the CPU time is the range of both periods, and needs both", () => {
-  const cpu = (product: string, period: string, value: number): Recorded =>
-    run(product, value, { case: `${product}: ${period}`, samples: 3 });
-  const runs = [
-    cpu(footprint.HERALD, footprint.CPU, 36),
-    cpu(footprint.HERALD, footprint.LASTING_CPU, 30),
-    cpu(footprint.METALLB_DEFAULT, footprint.CPU, 32.1),
-    cpu(footprint.METALLB_DEFAULT, footprint.LASTING_CPU, 31.9),
-    cpu(footprint.METALLB_WITHOUT_FRR, footprint.CPU, 13),
-  ];
-  const page = withFigures("<!-- figures: costs -->\n<!-- end -->", medianFigures(runs));
-  expect(page).toContain("| 3.0% to 3.6% | 3.2% | Not measured |");
 });
 
 test("a run that gave up counts as the longest, and the goal is the newest", () => {

@@ -2,8 +2,12 @@
  * The tables for users, in the README and in docs/benchmarks.md. A page marks the place of a table
  * with the comments `<!-- figures: NAME -->` and `<!-- end -->`.
  */
+import { comparisonTable } from "./comparison.ts";
 import type { Figure } from "./figure.ts";
 import * as footprint from "./footprint/cases.ts";
+import { markdownTable } from "./markdown.ts";
+import { type Published, worstRun } from "./results.ts";
+import { scalingTable, speedTable } from "./scaling/table.ts";
 import { sizeTable } from "./size/figures.ts";
 
 /** The pages with such tables, from the root of the repository. */
@@ -24,8 +28,8 @@ interface Column {
 interface Row {
   readonly title: string;
   readonly bench: keyof Column["names"];
-  /** The figure's case, after the name of the product. Several cases give a range. */
-  readonly cases: readonly string[];
+  /** The figure's case, after the name of the product. */
+  readonly case: string;
   readonly metric: string;
   readonly format: (value: number) => string;
 }
@@ -45,32 +49,24 @@ const percent = (millicores: number): string => `${(millicores / 10).toFixed(1)}
 const roughly = (count: number): string => Number(count.toPrecision(2)).toLocaleString("en-US");
 
 function cost(title: string, quantity: string, format: Row["format"]): Row {
-  return { title, bench: "footprint", cases: [`: ${quantity}`], metric: "sum", format };
+  return { title, bench: "footprint", case: `: ${quantity}`, metric: "sum", format };
 }
 
 function outage(title: string, quantity: string, role = "a plain node"): Row {
   const what = `, ${role}: ${quantity}`;
-  return { title, bench: "failover-kind", cases: [what], metric: "p50", format: seconds };
+  return { title, bench: "failover-kind", case: what, metric: "p50", format: seconds };
 }
 
 const CPU_TITLE = "CPU on three idle nodes (share of one core)";
-const EARLY_CPU = cost(`${CPU_TITLE}, in the first minutes`, footprint.CPU, percent);
-const LASTING_CPU = cost(`${CPU_TITLE}, after 15 minutes`, footprint.LASTING_CPU, percent);
-const CPU_RANGE: Row = {
-  ...EARLY_CPU,
-  title: CPU_TITLE,
-  cases: [...EARLY_CPU.cases, ...LASTING_CPU.cases],
-};
 
-function costs(cpu: readonly Row[]): Row[] {
-  return [
-    cost("Memory on three nodes (PSS)", footprint.PSS, megabytes),
-    cost("Of that, anonymous memory", footprint.ANONYMOUS, megabytes),
-    ...cpu,
-    cost("API requests per day, while idle", footprint.REQUESTS, roughly),
-    cost("Of those, writes", footprint.WRITES, roughly),
-  ];
-}
+const COSTS: readonly Row[] = [
+  cost("Memory on three nodes (PSS)", footprint.PSS, megabytes),
+  cost("Of that, anonymous memory", footprint.ANONYMOUS, megabytes),
+  cost(`${CPU_TITLE}, in the first minutes`, footprint.CPU, percent),
+  cost(`${CPU_TITLE}, after 15 minutes`, footprint.LASTING_CPU, percent),
+  cost("API requests per day, while idle", footprint.REQUESTS, roughly),
+  cost("Of those, writes", footprint.WRITES, roughly),
+];
 
 const FAILOVER: readonly Row[] = [
   outage("Complete outage when a node dies", "all requests fail for"),
@@ -82,11 +78,20 @@ const FAILOVER: readonly Row[] = [
   ),
 ];
 
-const TABLES: Readonly<Record<string, (figures: readonly Figure[]) => string>> = {
-  failover: (figures) => comparison(FAILOVER, figures),
-  costs: (figures) => comparison(costs([CPU_RANGE]), figures),
-  allCosts: (figures) => comparison(costs([EARLY_CPU, LASTING_CPU]), figures),
-  size: sizeTable,
+const isBgp = (figure: Figure): boolean => figure.case.startsWith("BGP");
+
+/** The benchmark of each table, and how its figures are formatted. */
+const TABLES: Readonly<Record<string, [string, (figures: readonly Published[]) => string]>> = {
+  failover: ["failover-kind", (figures) => comparison(FAILOVER, figures)],
+  costs: ["footprint", (figures) => comparison(COSTS, figures)],
+  layer2: [
+    "situations",
+    (all) => comparisonTable(all.filter((each) => !isBgp(each)).map(worstRun)),
+  ],
+  bgp: ["situations", (all) => comparisonTable(all.filter(isBgp).map(worstRun))],
+  speed: ["scaling", speedTable],
+  scaling: ["scaling", scalingTable],
+  size: ["size", sizeTable],
 };
 
 /**
@@ -94,32 +99,41 @@ const TABLES: Readonly<Record<string, (figures: readonly Figure[]) => string>> =
  *
  * @throws Error if the page names a table that doesn't exist
  */
-export function withFigures(page: string, figures: readonly Figure[]): string {
+export function withFigures(page: string, published: readonly Published[]): string {
   return page.replaceAll(MARKED_TABLE, (_, name: string) => {
-    const table = TABLES[name];
+    const [bench, table] = TABLES[name] ?? [];
     if (table === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
-    return `<!-- figures: ${name} -->\n\n${table(figures)}\n\n<!-- end -->`;
+    const figures = published.filter((figure) => figure.bench === bench);
+    const parts = [
+      `<!-- figures: ${name} -->`,
+      table(figures),
+      hardwareOf(figures),
+      "<!-- end -->",
+    ];
+    return parts.join("\n\n");
   });
+}
+
+function hardwareOf(figures: readonly Published[]): string {
+  const machines = figures.flatMap(({ runs }) => runs.map(({ machine }) => machine));
+  const processors = machines.map((machine) =>
+    machine.replaceAll(/\(R\)| Processor.*|, Linux.*/g, "").replace(" x ", " cores of "),
+  );
+  return `Hardware: ${[...new Set(processors)].join(", or ")}.`;
 }
 
 function comparison(rows: readonly Row[], figures: readonly Figure[]): string {
   const columns = COLUMNS.filter(({ names }) => rows.some(({ bench }) => bench in names));
-  const lines = rows.map((row) => {
-    const cells = columns.map((column) => cellOf(row, column, figures));
-    return `| ${row.title} | ${cells.join(" | ")} |`;
-  });
-  const header = `| | ${columns.map(({ title }) => title).join(" | ")} |`;
-  return [header, `|---|${"---|".repeat(columns.length)}`, ...lines].join("\n");
+  return markdownTable(
+    ["", ...columns.map(({ title }) => title)],
+    rows.map((row) => [row.title, ...columns.map((column) => cellOf(row, column, figures))]),
+  );
 }
 
 function cellOf(row: Row, { names }: Column, figures: readonly Figure[]): string {
-  const wanted = row.cases.map((each) => `${names[row.bench]}${each}`);
-  const values = figures
-    .filter(({ bench, metric }) => bench === row.bench && metric === row.metric)
-    .filter((each) => wanted.includes(each.case) && (each.samples ?? 0) >= MIN_RUNS)
-    .map(({ value }) => value);
-  if (values.length < wanted.length) return NOT_MEASURED;
-  const lowest = row.format(Math.min(...values));
-  const highest = row.format(Math.max(...values));
-  return lowest === highest ? lowest : `${lowest} to ${highest}`;
+  const figure = figures.find(
+    (each) => each.case === `${names[row.bench]}${row.case}` && each.metric === row.metric,
+  );
+  const isMeasured = figure !== undefined && (figure.samples ?? 0) >= MIN_RUNS;
+  return isMeasured ? row.format(figure.value) : NOT_MEASURED;
 }

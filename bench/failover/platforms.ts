@@ -2,6 +2,10 @@
  * Does a failover take longer with IPVS, a VLAN, or a bond? A node on Debian's kernel (the guest)
  * gets these setups one after another. A dual-stack Service fails over between this node and an
  * ordinary one.
+ *
+ * The leader's link drops all frames, while a client connects every 20 ms in each IP family. The
+ * result is the longest time without a connection. The guest's kernel is slow, so the baseline is
+ * the same node with a plain interface and iptables. Needs `scripts/setup guest`.
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

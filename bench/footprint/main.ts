@@ -1,6 +1,10 @@
 /**
  * What a whole installation costs on three nodes while nothing happens. The products run in three
  * labs at the same time, so that other programs on the machine disturb all alike.
+ *
+ * After 50 s of rest, it measures CPU time and API requests for 90 s. Watches last longer, so their
+ * timeouts give their requests per day. After 15 minutes, it measures memory and CPU time. Memory
+ * is the physical pages of each node's pods, because the lab's nodes share one kernel.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";

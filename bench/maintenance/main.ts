@@ -2,6 +2,9 @@
  * Routine work on the reference cluster while clients are connected: two rolling updates of
  * Traefik, and then a drain and a reboot of each node.
  *
+ * Traefik has the policy `Local`, and its pods serve for 15 s after SIGTERM. Each second, a client
+ * opens 10 short connections, and 2.5 that stay busy for 8 s. Needs `make setup image`.
+ *
  * `--only=draining,herald,metallb` selects the load balancers, and `--work=updates,reboots` the
  * work. `--daemonset` runs Traefik as a DaemonSet instead of a Deployment with two replicas.
  */

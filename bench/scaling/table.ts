@@ -1,68 +1,62 @@
 /** The results in Markdown. Pure. */
 import type { Figure } from "../figure.ts";
-import {
-  type FigureKey,
-  QUANTITIES,
-  type Quantity,
-  PRODUCTS,
-  type Role,
-  ROLES,
-  sizesOf,
-  valueOf,
-} from "./figures.ts";
-import { goalFigures } from "./goals.ts";
+import { markdownTable } from "../markdown.ts";
+import { type FigureKey, PRODUCTS, QUANTITIES, type Quantity, valueOf } from "./figures.ts";
 
-const HEADINGS: Readonly<Record<Role, string>> = {
-  speaker: "Speaker",
-  controller: "Controller",
-  standby: "Standby controller",
-};
+type Key = Omit<FigureKey, "product">;
 
-/** The benchmark's section in Markdown: the plot, the goals, and a table for each program. */
-export function scalingTables(figures: readonly Figure[]): string {
-  return [
-    "![Memory and CPU time against the number of Services](../images/scaling.svg)",
-    goalTable(figures),
-    "CPU time has no goal. Herald needs more than MetalLB while it's idle, to start a speaker, " +
-      "and to follow endpoints in the controller. Each cell shows the medians of Herald / MetalLB.",
-    ...ROLES.map((role) => roleTable(figures, role)),
-  ].join("\n\n");
+const SIZES = [100, 1000, 5000];
+
+/** The rows of the table of times. Each has one number of Services. */
+const TIMES: readonly (readonly [string, Key])[] = [
+  ...bothSizes("N waiting Services get an IP", "controller", "assigned"),
+  ...bothSizes("The speakers start, until N VIPs answer", "speaker", "answering"),
+  ...bothSizes("The same after a power failure, with N", "speaker", "answeringAgain"),
+  ...bothSizes("The speakers start, until the router has N routes", "speaker", "routed"),
+  [
+    "1,000 Services are created, until all answer",
+    { role: "speaker", quantity: "newAnswering", size: 100 },
+  ],
+  ["A pod is gone, until its route ends", { role: "speaker", quantity: "withdrawn", size: 1000 }],
+];
+
+const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle", "change", "requests"];
+
+function bothSizes(title: string, role: Key["role"], quantity: Quantity): [string, Key][] {
+  return [1000, 5000].map((size) => [title.replace("N", round(size)), { role, quantity, size }]);
 }
 
-function goalTable(figures: readonly Figure[]): string {
-  const rows = goalFigures(figures).map((figure) => [
-    figure.case,
-    figure.note ?? "",
-    figure.value.toFixed(2),
-    figure.goal ?? "",
-  ]);
-  return markdown(["Case", "Herald / MetalLB", "Ratio", "Goal"], rows);
-}
-
-function roleTable(figures: readonly Figure[], role: Role): string {
-  const sizes = sizesOf(figures);
-  const rows = (Object.keys(QUANTITIES) as Quantity[]).flatMap((quantity) => {
-    const { title, unit } = QUANTITIES[quantity];
-    const cells = sizes.map((size) => cellOf(figures, { size, role, quantity }));
-    const isMeasured = cells.some((cell) => cell !== "");
-    return isMeasured ? [[unit === "" ? title : `${title} (${unit})`, ...cells]] : [];
+/** How long Herald and MetalLB take, and Herald's time as a share of MetalLB's. */
+export function speedTable(figures: readonly Figure[]): string {
+  const rows = TIMES.flatMap(([title, key]) => {
+    const [herald, metalLb] = valuesOf(figures, key);
+    if (herald === undefined || metalLb === undefined) return [];
+    return [[title, `${round(herald)} s`, `${round(metalLb)} s`, (herald / metalLb).toFixed(2)]];
   });
-  const columns = sizes.map((size) => `${size.toLocaleString("en")} Services`);
-  return markdown([HEADINGS[role], ...columns], rows);
+  return markdownTable(["", ...PRODUCTS, "Share"], rows);
 }
 
-/** A cell with the values of both products, such as "90 / 75". Empty if neither was measured. */
-function cellOf(figures: readonly Figure[], key: Omit<FigureKey, "product">): string {
-  const values = PRODUCTS.map((product) => valueOf(figures, { ...key, product }));
-  if (values.every((value) => value === undefined)) return "";
-  return values.map((value) => (value === undefined ? "-" : round(value))).join(" / ");
+/** What a speaker and a controller cost. Each cell has the values of Herald and MetalLB. */
+export function scalingTable(figures: readonly Figure[]): string {
+  const rows = (["speaker", "controller"] as const).flatMap((role) =>
+    COSTS.map((quantity) => {
+      const { title, unit } = QUANTITIES[quantity];
+      const cells = SIZES.map((size) =>
+        valuesOf(figures, { size, role, quantity })
+          .map((value) => (value === undefined ? "-" : round(value)))
+          .join(" / "),
+      );
+      return [`A ${role}'s ${title}${unit === "" ? "" : ` (${unit})`}`, ...cells];
+    }),
+  );
+  return markdownTable(["", ...SIZES.map((size) => `${round(size)} Services`)], rows);
+}
+
+function valuesOf(figures: readonly Figure[], key: Key): (number | undefined)[] {
+  return PRODUCTS.map((product) => valueOf(figures, { ...key, product }));
 }
 
 function round(value: number): string {
-  return value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 2 : 0 });
-}
-
-function markdown(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  return [line(header), `${"|---".repeat(header.length)}|`, ...rows.map(line)].join("\n");
+  const options = value < 100 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 };
+  return value.toLocaleString("en", options);
 }

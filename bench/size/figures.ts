@@ -1,5 +1,6 @@
 /** The cases and metrics of the benchmark `size`, and its table for users. */
 import { type Figure, printFigure } from "../figure.ts";
+import { markdownTable } from "../markdown.ts";
 
 /** The size of a cluster in one case of the benchmark. */
 export interface Size {
@@ -75,9 +76,7 @@ export function sizeTable(figures: readonly Figure[]): string {
     const cells = Object.values(COLUMNS).map((keys) => keys.flatMap(find).map(format).join(", "));
     return [name, ...cells];
   });
-  const header = ["Cluster", ...Object.keys(COLUMNS)];
-  const lines = [header, header.map(() => "---"), ...rows];
-  return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+  return markdownTable(["Cluster", ...Object.keys(COLUMNS)], rows);
 }
 
 function format({ value, unit }: Figure): string {

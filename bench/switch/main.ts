@@ -1,6 +1,10 @@
 /**
  * MetalLB's release gets Herald's chart, and then its own again, while clients use 20 VIPs on the
  * reference cluster. `--only=helm,no-image,apply` selects parts.
+ *
+ * Two clients each open two connections per second to each VIP, with a timeout of 1 s. One is
+ * behind a Linux router. The other is in the nodes' subnet, and empties its ARP cache each time.
+ * A gap is the longest run of failed connections to one VIP. Needs `make setup image`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { heraldVersion } from "../../lib/runtime/version.ts";
