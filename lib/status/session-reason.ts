@@ -3,6 +3,5 @@
  *
  * - `OtherSpeaker`: another program on the node has the session with this router.
  * - `LoadingSecret`: the speaker is reading the Secret with the password.
- * - `WaitingForTurn`: only older speakers write it, while they delay a reset.
  */
-export type SessionReason = "OtherSpeaker" | "LoadingSecret" | "WaitingForTurn";
+export type SessionReason = "OtherSpeaker" | "LoadingSecret";

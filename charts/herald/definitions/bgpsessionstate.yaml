@@ -124,9 +124,9 @@ spec:
                   description: >-
                     What the session waits for, if it isn't the router. OtherSpeaker means that
                     another program on the node has the session. LoadingSecret lasts at most 5
-                    seconds. Only older speakers write WaitingForTurn.
+                    seconds.
                   type: string
-                  enum: [OtherSpeaker, LoadingSecret, WaitingForTurn]
+                  enum: [OtherSpeaker, LoadingSecret]
                 lastError:
                   description: >-
                     Human-readable description of the last error. Empty if all routes are

@@ -263,6 +263,11 @@ export function statusWithSettings(
   reporter: string,
   settings: Partial<SpeakerSettings>,
 ): CustomResource {
-  const defaults = { ignoreExcludeLb: false, connectionDraining: false, answerPing: false };
+  const defaults = {
+    ignoreExcludeLb: false,
+    connectionDraining: false,
+    answerPing: false,
+    connectionTest: true,
+  };
   return speakerStatus(reporter, { settings: { failback: "sticky", ...defaults, ...settings } });
 }

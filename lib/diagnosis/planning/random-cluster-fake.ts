@@ -74,7 +74,12 @@ export function snapshotOf(cluster: RandomCluster): Snapshot {
     ...(edge === "preferred" && { preferredNodeSelectors: [{ weight: 1, preference: selector }] }),
     aggregationLength,
   });
-  const settings = { ignoreExcludeLb: false, answerPing: false, connectionDraining };
+  const settings = {
+    ignoreExcludeLb: false,
+    answerPing: false,
+    connectionTest: true,
+    connectionDraining,
+  };
   const snapshot = fake.snapshotWith({
     nodes: nodes.map(({ name, role, isEdge, isNotReady, isCordoned }): Node => {
       const labels = { ...ROLES[role], edge: String(isEdge) };
