@@ -41,7 +41,8 @@ export interface NodeDownCondition {
 
 /**
  * The message of the condition Ready of a pod whose node is down. It names the speaker's process,
- * so that any replica can make the pod ready again when the same process answers.
+ * so that any replica can make the pod ready again when the same process answers. A condition has
+ * no other field for that, so the message must end with "process ID." for `markOf`.
  */
 export function nodeDownMessage(node: string, processId: string | undefined): string {
   const speaker = processId === undefined ? "" : ` Its speaker was process ${processId}.`;
@@ -71,14 +72,15 @@ export async function readPod(
 }
 
 /** Whether the pod's condition Ready is True. */
-export function isReady(pod: Pod): boolean {
+export function hasReadyCondition(pod: Pod): boolean {
   return isTrue(pod, "Ready");
 }
 
-/** The message with which Herald has marked the pod as not ready. Undefined if it hasn't. */
-export function nodeDownMessageOf({ status }: Pod): string | undefined {
+/** Herald's mark on a pod whose node is down. Undefined if the pod has none. */
+export function markOf({ status }: Pod): { readonly processId: string | undefined } | undefined {
   const ready = status?.conditions?.find(({ type }) => type === "Ready");
-  return ready?.status === "False" && ready.reason === NODE_DOWN ? ready.message : undefined;
+  if (ready?.status !== "False" || ready.reason !== NODE_DOWN) return undefined;
+  return { processId: / process (\S+)\.$/.exec(ready.message ?? "")?.[1] };
 }
 
 /** Whether the pod is ready because Herald, and not its kubelet, has marked it as ready again. */

@@ -18,9 +18,8 @@ import type { SpeakerProcess } from "../../lib/status/speaker-status.ts";
 import { nodesIn, type NodeStates } from "./node-states.ts";
 import {
   forEachPod,
-  isReady,
-  nodeDownMessage,
-  nodeDownMessageOf,
+  hasReadyCondition,
+  markOf,
   readPod,
   markPodReadyAgain,
   wouldBeReady,
@@ -156,8 +155,6 @@ export class ReadinessRestorer {
     ]);
     // Kubernetes itself keeps the pods of a Node that isn't ready out of Services.
     if (items.every(isNotReady)) return "done";
-    // If a pod's condition names the process that answers now, the node hasn't rebooted.
-    const sameProcess = processId === undefined ? undefined : nodeDownMessage(node.name, processId);
     const ready: Pod[] = [];
     const count = { restored: 0, left: 0 };
     const isUnreachable = unreachable().has(node.name);
@@ -172,9 +169,13 @@ export class ReadinessRestorer {
     // The pod of a ready endpoint can be marked as not ready, too, if its slice lags behind.
     const errors = await forEachPod(interleaveNamespaces(endpoints), async (endpoint) => {
       const pod = await readPod(client, endpoint);
-      if (pod !== undefined && isReady(pod) && !endpoint.isReady) ready.push(pod);
-      if (pod === undefined || nodeDownMessageOf(pod) === undefined) return;
-      const wasNeverDown = nodeDownMessageOf(pod) === sameProcess || isUnreachable;
+      if (pod === undefined) return;
+      if (hasReadyCondition(pod) && !endpoint.isReady) ready.push(pod);
+      const mark = markOf(pod);
+      if (mark === undefined) return;
+      // If the mark names the process that answers now, the node hasn't rebooted.
+      const isSameProcess = processId !== undefined && mark.processId === processId;
+      const wasNeverDown = isSameProcess || isUnreachable;
       const mustRestore = (wasNeverDown || exemptKeys.has(keyOfPod(endpoint))) && wouldBeReady(pod);
       if (mustRestore && (await markPodReadyAgain(client, pod, rfc3339Seconds(clock.wallMs())))) {
         ready.push(pod);

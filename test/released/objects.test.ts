@@ -3,11 +3,7 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import {
-  nodeDownMessage,
-  nodeDownMessageOf,
-  wasMarkedReadyAgain,
-} from "../../controller/down-nodes/pod-readiness.ts";
+import { markOf, wasMarkedReadyAgain } from "../../controller/down-nodes/pod-readiness.ts";
 import { Layer2Addresses } from "../../controller/installation/layer2-addresses.ts";
 import { ensureMemberlistSecret } from "../../controller/installation/memberlist-secret.ts";
 import { LeaderElector } from "../../controller/leader-election/lease.ts";
@@ -78,7 +74,7 @@ test("recognizes the addresses that 0.1.0 has assigned", () => {
 });
 
 test("recognizes the marks of 0.1.0, so that it can take them back", () => {
-  expect(nodeDownMessageOf(OBJECTS.markedPod)).toBe(nodeDownMessage("node2", "abc"));
+  expect(markOf(OBJECTS.markedPod)).toEqual({ processId: "abc" });
   expect(wasMarkedReadyAgain(OBJECTS.unmarkedPod)).toBe(true);
 });
 
