@@ -4,7 +4,6 @@ import { isAbout } from "../../lib/diagnosis/problem.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { explainUnmanagedService } from "../../lib/diagnosis/view/unmanaged-service.ts";
-import { listOf } from "../../lib/diagnosis/wording.ts";
 import { keyOf, services } from "../../lib/kube/objects.ts";
 import {
   formatIpAddress,
@@ -13,6 +12,7 @@ import {
   tryParseIpAddress,
 } from "../../lib/net/ip-address.ts";
 import { parseIngress } from "../../lib/placement/service-pool.ts";
+import { listOf } from "../../lib/wording.ts";
 import { type CliContext, CliError } from "../context.ts";
 import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";

@@ -8,7 +8,7 @@ import type { ClusterReport } from "../../lib/diagnosis/summary/cluster-report.t
 import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
 import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
-import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type EnvironmentRead, environmentReader } from "../cluster/read-environment.ts";

@@ -6,7 +6,7 @@ import { buildCommand } from "@stricli/core";
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
 import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
-import { listOf } from "../../lib/diagnosis/wording.ts";
+import { listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { handOver, isConfirmed } from "../cluster/hand-over.ts";
 import { type Cluster, nameCluster, openCluster } from "../cluster/open-cluster.ts";

@@ -12,9 +12,9 @@ import {
   predictChange,
 } from "../../lib/diagnosis/prediction/predict-change.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
-import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { isForbidden, isNotFound } from "../../lib/kube/client.ts";
 import { type CustomResource, keyOf, namespaces, serviceCidrs } from "../../lib/kube/objects.ts";
+import { countOf, listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, CliError } from "../context.ts";

@@ -3,7 +3,7 @@ import { buildCommand } from "@stricli/core";
 import { type PredictedMove, simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
 import { singleNodeServicesOf } from "../../lib/diagnosis/reports/single-node-services.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
-import { listOf } from "../../lib/diagnosis/wording.ts";
+import { listOf } from "../../lib/wording.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";

@@ -5,8 +5,8 @@ import type { ClusterReport } from "../../lib/diagnosis/summary/cluster-report.t
 import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
 import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
-import { listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
+import { listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster, readAgain } from "../cluster/open-cluster.ts";
 import { selectedReport, show } from "../cluster/show.ts";

@@ -11,11 +11,11 @@ import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import { type Finding, findingsOf } from "../../lib/diagnosis/summary/findings.ts";
 import { countStates } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView, ServiceEntry } from "../../lib/diagnosis/view/cluster-view.ts";
-import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { isNotFound } from "../../lib/kube/client.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus, type LeaderStatus } from "../../lib/status/parse-statuses.ts";
+import { countOf, listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import {
   type Cluster,

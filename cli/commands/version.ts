@@ -1,10 +1,10 @@
 /** `kubectl herald version`: the versions of the plugin and of Herald in the cluster. */
 import { buildCommand } from "@stricli/core";
-import { listOf } from "../../lib/diagnosis/wording.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import type { Pod } from "../../lib/kube/objects.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { heraldPodsOf } from "../../lib/status/herald-pods.ts";
+import { listOf } from "../../lib/wording.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { adviceFor } from "../cluster/read-snapshot.ts";
 import { type CliContext, CliError } from "../context.ts";

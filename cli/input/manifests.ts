@@ -19,8 +19,8 @@ import {
   type Manifest,
   typeOfList,
 } from "../../lib/diagnosis/prediction/manifest.ts";
-import { listOf } from "../../lib/diagnosis/wording.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
+import { listOf } from "../../lib/wording.ts";
 import { CliError, type TextFile } from "../context.ts";
 
 /** The objects in some files. */

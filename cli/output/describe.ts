@@ -4,7 +4,7 @@ import type { Problem } from "../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import type { Finding } from "../../lib/diagnosis/summary/findings.ts";
 import { headlineOf, STATE_NAMES, TEST_SCOPE } from "../../lib/diagnosis/summary/headline.ts";
-import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../lib/wording.ts";
 import { type Block, command, paragraph, type Text, type Tone, toned } from "./blocks.ts";
 
 /** The color in which each state of a Service is shown. */

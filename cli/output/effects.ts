@@ -1,7 +1,7 @@
 /** How the result of a prediction reads. */
 
 import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
-import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../lib/wording.ts";
 import { PROBLEMS_FOUND } from "../context.ts";
 import { type Block, paragraph, sections, toned } from "./blocks.ts";
 import { describeEffect } from "./describe.ts";

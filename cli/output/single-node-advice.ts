@@ -4,7 +4,7 @@ import {
   SINGLE_NODE_ADVICE,
   type SingleNodeService,
 } from "../../lib/diagnosis/reports/single-node-services.ts";
-import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../lib/wording.ts";
 import { type Block, command, paragraph, toned } from "./blocks.ts";
 
 const INDENT = "  ";

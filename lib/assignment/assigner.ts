@@ -7,6 +7,7 @@
 import type { AllocationRequest } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { digestOf } from "../allocator/former-addresses.ts";
+import { compareText } from "../compare-text.ts";
 import { allocatedFromPoolOf } from "../config/annotations.ts";
 import type { Labels } from "../config/config.ts";
 import { keyOf, namespacedNameOf, type Service } from "../kube/objects.ts";
@@ -233,8 +234,7 @@ export class Assigner {
 function compareByAge(a: Service, b: Service): number {
   const { creationTimestamp: ageA = "" } = a.metadata;
   const { creationTimestamp: ageB = "" } = b.metadata;
-  if (ageA !== ageB) return ageA < ageB ? -1 : 1;
-  return keyOf(a) < keyOf(b) ? -1 : 1;
+  return compareText(ageA, ageB) || compareText(keyOf(a), keyOf(b));
 }
 
 /** The IPs of a Service that Herald didn't assign: `externalIPs`, and those of another class. */

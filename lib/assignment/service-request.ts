@@ -2,6 +2,7 @@
 
 import type { AllocationRequest, AddressConstraints } from "../allocator/allocation.ts";
 import { addressList } from "../allocator/refusals.ts";
+import { compareText } from "../compare-text.ts";
 import {
   ANNOTATION_PREFIX,
   LOAD_BALANCER_IPS,
@@ -107,7 +108,7 @@ function readSharing(
   if (key === undefined) return {};
   const isLocal = spec.externalTrafficPolicy === "Local";
   const selector = isLocal
-    ? Object.entries(spec.selector ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))
+    ? Object.entries(spec.selector ?? {}).sort(([a], [b]) => compareText(a, b))
     : [];
   const ports = (spec.ports ?? []).map(({ protocol, port }) => `${protocol ?? "TCP"}/${port}`);
   const backend = selector.length === 0 ? "" : JSON.stringify(selector);

@@ -1,5 +1,6 @@
-/** Describes the faults that a SpeakerStatus reports, for events and for `kubectl herald`. */
 import type { EventBody } from "../kube/objects.ts";
+/** Describes the faults that a SpeakerStatus reports, for events and for `kubectl herald`. */
+import { listOf } from "../wording.ts";
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
 import { seeTroubleshooting } from "./troubleshooting.ts";
 
@@ -48,9 +49,7 @@ export function describeUnreachable(
   others: readonly string[],
   hasOtherKey: boolean,
 ): Fault {
-  const listed = others.slice(0, MAX_NAMES).join(", ");
-  const rest = others.length > MAX_NAMES ? `, and ${others.length - MAX_NAMES} more` : "";
-  const names = listed + rest;
+  const names = listOf(others, MAX_NAMES);
   const message = `The speaker on ${node} can't reach the speakers on these nodes: ${names}.`;
   return {
     reason: "SpeakersUnreachable",

@@ -258,7 +258,7 @@ describe("Speaker", () => {
     setPool(api, ["172.20.255.210-172.20.255.250"]);
     await clock.advance(3_000);
     const lines = cluster.logged.filter(({ event }) => event === "configRefused");
-    const reason = expect.stringMatching(/of default\/svc1, .*, default\/svc5 and 2 more, which/);
+    const reason = expect.stringMatching(/of default\/svc1, .*, default\/svc5, and 2 more, which/);
     expect(lines.map(({ fields }) => fields?.["reason"])).toEqual([reason, reason, reason]);
   });
 

@@ -7,7 +7,7 @@ import {
   SINGLE_NODE_ADVICE,
   type SingleNodeService,
 } from "../../../lib/diagnosis/reports/single-node-services.ts";
-import { countOf } from "../../../lib/diagnosis/wording.ts";
+import { countOf } from "../../../lib/wording.ts";
 import { Icon } from "./icons.tsx";
 import { Card, Link, useShowMore } from "./layout.tsx";
 

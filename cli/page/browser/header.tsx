@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useContext, useLayoutEffect, useRef } from "preact/hooks";
 import { TEST_SCOPE } from "../../../lib/diagnosis/summary/headline.ts";
-import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../../lib/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
 import {
   describeProblem,

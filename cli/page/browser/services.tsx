@@ -1,6 +1,6 @@
 /** The table of Services. Services with problems come first. */
 import type { JSX } from "preact";
-import { countOf } from "../../../lib/diagnosis/wording.ts";
+import { countOf } from "../../../lib/wording.ts";
 import type { MapService } from "../model/page-report.ts";
 import { STATE_LABELS, toneOfService } from "../model/summary.ts";
 import { Card, formatCount, Link, Unbroken, useShowMore } from "./layout.tsx";

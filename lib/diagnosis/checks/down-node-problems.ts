@@ -1,11 +1,11 @@
 /** Checks for nodes that the speakers report as down or unreachable. */
 
 import { shell } from "../../shell-command.ts";
+import { countOf, listOf } from "../../wording.ts";
 import type { Problem } from "../problem.ts";
 import { CHOOSE_FAILOVER_TIME, describeStaleRoutes } from "../reachability/stale-routes.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { countOf, listOf } from "../wording.ts";
 
 const NO_MARKS = "Herald marks no pod as not ready while more than half of the nodes are down.";
 

@@ -4,9 +4,9 @@
  * `newDaemonSet` in pkg/cloudprovider/servicelb.go of github.com/k3s-io/k3s.
  */
 import { type KubeObject, namespacedNameOf } from "../../kube/objects.ts";
+import { listOf } from "../../wording.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 
 /** How to turn off ServiceLB in each distribution that has it. */
 const DISTRIBUTIONS = {

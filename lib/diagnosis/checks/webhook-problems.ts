@@ -1,8 +1,8 @@
 /** Checks for admission webhooks that MetalLB has left behind. */
 import type { ValidatingWebhookConfiguration } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
+import { listOf } from "../../wording.ts";
 import type { Problem } from "../problem.ts";
-import { listOf } from "../wording.ts";
 
 /** The names of Herald's own webhooks, as in the chart's templates/webhooks.yaml. */
 const HERALDS_WEBHOOKS = [

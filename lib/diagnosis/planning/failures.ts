@@ -4,11 +4,11 @@ import { describeFieldError } from "../../config/config.ts";
 import { familyOf } from "../../net/ip-address.ts";
 import { eligibilityOf } from "../../placement/eligibility.ts";
 import { quoteMistyped } from "../../typing-mistakes.ts";
+import { listOf } from "../../wording.ts";
 import type { Explanation } from "../explanation.ts";
 import { unreachable } from "../reachability/result.ts";
 import { explainWithdrawal } from "../reachability/unannounced.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 import { type Advertiser, type BgpPrediction, isMeantFor } from "./bgp-prediction.ts";
 
 /**

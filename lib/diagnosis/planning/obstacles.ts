@@ -3,10 +3,10 @@ import type { AddressGroup } from "../../placement/address-table.ts";
 import { EXCLUDE_LABEL } from "../../placement/exclusion-label.ts";
 import { advertisementsFor } from "../../placement/service-pool.ts";
 import { shell } from "../../shell-command.ts";
+import { listOf } from "../../wording.ts";
 import { describeIneligibility } from "../reachability/ineligible-nodes.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 import { LeaderPrediction, type Preemption } from "./leader-prediction.ts";
 import { pinsOfGroup } from "./pins.ts";
 

@@ -1,7 +1,7 @@
 /** Compares the IPs of a Service in two outcomes. */
 
 import { familyOf, formatIpAddress, parseIpAddress } from "../../net/ip-address.ts";
-import { listOf } from "../wording.ts";
+import { listOf } from "../../wording.ts";
 import type { AssignedService, ClusterOutcome } from "./cluster-outcome.ts";
 import type { Effect } from "./effect.ts";
 

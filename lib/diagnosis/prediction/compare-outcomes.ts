@@ -6,9 +6,9 @@
 import { compareText } from "../../compare-text.ts";
 import { keyOf, splitKey } from "../../kube/objects.ts";
 import { familyOf } from "../../net/ip-address.ts";
+import { listOf } from "../../wording.ts";
 import type { Explanation } from "../explanation.ts";
 import { lossOf, type Outcomes } from "../planning/outcomes.ts";
-import { listOf } from "../wording.ts";
 import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
 import { type AssignedService, type ClusterOutcome, withoutAddresses } from "./cluster-outcome.ts";
 import { bySeverity, type Effect } from "./effect.ts";

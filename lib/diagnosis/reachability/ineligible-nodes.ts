@@ -12,7 +12,7 @@ import {
 } from "../../placement/eligibility.ts";
 import { servesOn, type ServingEndpoints } from "../../placement/endpoints.ts";
 import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
-import { listOf } from "../wording.ts";
+import { listOf } from "../../wording.ts";
 
 /** Why a node may not announce a Service. `INELIGIBLE_TEXTS` below puts each reason into words. */
 export type IneligibleReason =

@@ -1,6 +1,6 @@
 /** Pods that Kubernetes still sends connections to, although their node is down. */
 import type { DownNodes } from "../../status/down-nodes.ts";
-import { countOf, listOf } from "../wording.ts";
+import { countOf, listOf } from "../../wording.ts";
 import type { ServiceState } from "./service-state.ts";
 
 /** The pods of one Service that still count as ready on nodes that are down. */

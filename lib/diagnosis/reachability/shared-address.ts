@@ -5,8 +5,8 @@
 
 import { servesOn } from "../../placement/endpoints.ts";
 import { servingPenaltiesOf } from "../../placement/serving-penalty.ts";
+import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
-import { listOf } from "../wording.ts";
 import { sentRoutes } from "./bgp.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import type { ServiceState } from "./service-state.ts";

@@ -4,9 +4,9 @@ import { pageUrl } from "../../documentation.ts";
 import type { DownNodes } from "../../status/down-nodes.ts";
 import { heraldPodsOf } from "../../status/herald-pods.ts";
 import { routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
+import { listOf } from "../../wording.ts";
 import type { ClusterParts } from "../cluster/cluster-info.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { listOf } from "../wording.ts";
 
 /**
  * A BGP route to a Service that a router can still have, although its next hop is a node that is

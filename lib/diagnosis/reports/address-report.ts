@@ -11,8 +11,8 @@ import {
 } from "../../net/ip-address.ts";
 import { shell } from "../../shell-command.ts";
 import { describePoolWarning } from "../../status/network-faults.ts";
+import { listOf } from "../../wording.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 
 /** An IP address without a Service. */
 export interface AddressReport {

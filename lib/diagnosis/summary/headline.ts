@@ -1,8 +1,8 @@
 /** The state of a cluster in two sentences. */
 
+import { countOf } from "../../wording.ts";
 import { isError, type Problem } from "../problem.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
-import { countOf } from "../wording.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
 /** The sentence that tells users the limits of the connection test behind the state `reachable`. */

@@ -2,10 +2,10 @@
 import { type Node, splitKey } from "../../kube/objects.ts";
 import { EXCLUDE_LABEL, isExcluded, isLastResort } from "../../placement/exclusion-label.ts";
 import { shell } from "../../shell-command.ts";
+import { listOf } from "../../wording.ts";
 import { lossOf, Outcomes } from "../planning/outcomes.ts";
 import type { Effect } from "../prediction/effect.ts";
 import { viewOf } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 import { isBefore, type MetalLbRelease, SINCE } from "./metallb-release.ts";
 import { installationSubject } from "./procedure.ts";
 

@@ -9,9 +9,9 @@ import { pageUrl } from "../../documentation.ts";
 import type { CustomResource } from "../../kube/objects.ts";
 import { shell } from "../../shell-command.ts";
 import { fieldsOf, textOf } from "../../status/parse-statuses.ts";
+import { listOf } from "../../wording.ts";
 import type { Effect } from "../prediction/effect.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 import { isBefore, type MetalLbRelease, SINCE } from "./metallb-release.ts";
 
 /**

@@ -8,11 +8,11 @@ import type { CustomResource } from "../../kube/objects.ts";
 import { EXCLUDE_LABEL, isExcluded, isLastResort } from "../../placement/exclusion-label.ts";
 import { shell } from "../../shell-command.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
+import { listOf } from "../../wording.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { lossOf, Outcomes } from "../planning/outcomes.ts";
 import type { Effect } from "../prediction/effect.ts";
 import { type AssumedSpeakers, type ClusterView, viewOf } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 import { isBefore, SINCE } from "./metallb-release.ts";
 import { installationSubject, type SwitchInput } from "./procedure.ts";
 

@@ -1,6 +1,7 @@
 /** Compares the IPs in the statuses with those that the other load balancer would leave there. */
 import { namespacedNameOf } from "../../kube/objects.ts";
 import { familyOf } from "../../net/ip-address.ts";
+import { listOf } from "../../wording.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeAddresses, type ServiceEffect } from "../prediction/address-effects.ts";
 import {
@@ -10,7 +11,6 @@ import {
 } from "../prediction/cluster-outcome.ts";
 import type { Effect } from "../prediction/effect.ts";
 import { type AssumedSpeakers, viewWithSpeakers } from "../view/cluster-view.ts";
-import { listOf } from "../wording.ts";
 
 /** The outcome of the stored objects, once a controller and these speakers have started. */
 export function outcomeWith(snapshot: Snapshot, speakers: AssumedSpeakers): ClusterOutcome {

@@ -1,8 +1,3 @@
-/**
- * The reconciler for the configuration. If an object has an error, its last valid version stays in
- * use. If a new configuration lacks an address that is still announced, the former pool stays until
- * the controller has moved that Service.
- */
 import {
   type Config,
   describeFieldError,
@@ -14,6 +9,12 @@ import { formatIpRange } from "../../../lib/net/ip-address.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { SharedMetrics } from "../../../lib/server/metrics.ts";
+/**
+ * The reconciler for the configuration. If an object has an error, its last valid version stays in
+ * use. If a new configuration lacks an address that is still announced, the former pool stays until
+ * the controller has moved that Service.
+ */
+import { listOf } from "../../../lib/wording.ts";
 
 /**
  * The delay from a change of a resource to the validation of all. Resources often change in bursts,
@@ -84,7 +85,7 @@ export class ConfigReconciler {
     }
     if (outside.length > 0) {
       problems.push(
-        `no pool holds the addresses of ${abbreviate(outside)}, which are still announced`,
+        `no pool holds the addresses of ${listOf(outside, MAX_NAMES)}, which are still announced`,
       );
       this.#reconcileIn(RECHECK_MS);
     }
@@ -134,10 +135,4 @@ export class ConfigReconciler {
     }
     this.#options.onProblems(problems);
   }
-}
-
-/** Lists the first few names, and counts the rest. */
-function abbreviate(names: readonly string[]): string {
-  const listed = names.slice(0, MAX_NAMES).join(", ");
-  return names.length > MAX_NAMES ? `${listed} and ${names.length - MAX_NAMES} more` : listed;
 }

@@ -1,7 +1,7 @@
 /** The contents of the side panel for a node and for a router. Both list BGP sessions. */
 import type { JSX } from "preact";
-import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import type { SessionStatus } from "../../../../lib/status/parse-statuses.ts";
+import { countOf } from "../../../../lib/wording.ts";
 import type { MapNode, PageReport } from "../../model/page-report.ts";
 import { PROTOCOL_NAMES, vipsByNode } from "../../model/placement.ts";
 import type { Router } from "../../model/routers.ts";

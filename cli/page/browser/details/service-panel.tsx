@@ -1,7 +1,7 @@
 /** A Service's path from the router to its pods, and why it takes this path. */
 import type { ComponentChildren, JSX } from "preact";
 import { useContext } from "preact/hooks";
-import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import { countOf } from "../../../../lib/wording.ts";
 import type { MapService, PageReport } from "../../model/page-report.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
 import { anchorOf, uplinksOf } from "../../model/wiring.ts";

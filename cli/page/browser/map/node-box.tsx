@@ -1,7 +1,7 @@
 /** A node on the map, with its VIPs, and with the pods of the selected Service. */
 import type { JSX } from "preact";
 import { useContext } from "preact/hooks";
-import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import { countOf } from "../../../../lib/wording.ts";
 import type { MapNode } from "../../model/page-report.ts";
 import type { Vip } from "../../model/placement.ts";
 import type { PodEndpoint, ServiceDetails } from "../../model/service-details.ts";

@@ -1,7 +1,7 @@
 /** The top row of the map: where traffic comes from. */
 import type { JSX } from "preact";
 import { useContext } from "preact/hooks";
-import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import { countOf } from "../../../../lib/wording.ts";
 import type { PageReport } from "../../model/page-report.ts";
 import type { Router } from "../../model/routers.ts";
 import type { Tone } from "../../model/summary.ts";
