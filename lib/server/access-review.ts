@@ -3,7 +3,7 @@
  * The API server says who the user is (TokenReview) and what the user may do (SubjectAccessReview
  * on a nonResourceURL). Only hashes of tokens are kept.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { dropOldest } from "../drop-oldest.ts";
 import { messageOf } from "../error-message.ts";
 import { isForbidden, type KubeClient } from "../kube/client.ts";
@@ -80,7 +80,7 @@ export class AccessReview {
           "Send a ServiceAccount token in the header 'Authorization: Bearer TOKEN'.",
       };
     }
-    const key = createHash("sha256").update(token).digest("base64");
+    const key = hash("sha256", token, "base64");
     const allowedAt = this.#allowed.get(key);
     const wasAllowedWithin = (ms: number): boolean =>
       allowedAt !== undefined && clock.now() - allowedAt < ms;

@@ -4,8 +4,9 @@
  * message on standard error.
  */
 
+import { json } from "node:stream/consumers";
 import { messageOf } from "../error-message.ts";
-import { readStandardInput } from "../runtime/child-process.ts";
+import { standardInput } from "../runtime/child-process.ts";
 import { exit, ignoreDebugSignal, printError, printOut } from "../runtime/process.ts";
 import { makeCertificate } from "./certificate-maker.ts";
 import type { CertificateRequest } from "./certificates.ts";
@@ -13,7 +14,7 @@ import type { CertificateRequest } from "./certificates.ts";
 ignoreDebugSignal();
 try {
   // certificates.ts writes a request of this shape.
-  const request = JSON.parse(await readStandardInput()) as CertificateRequest;
+  const request = (await json(standardInput())) as CertificateRequest;
   printOut(JSON.stringify(await makeCertificate(request)));
 } catch (error) {
   printError(messageOf(error));

@@ -1,5 +1,5 @@
 /** Reads the settings of the protocol between speakers from the flags and the key files. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { messageOf } from "../../lib/error-message.ts";
 import {
   AddressError,
@@ -77,7 +77,7 @@ export function parseMembership(
   if (bind.kind === "error") return bind;
   const secret = readSecret(flags["ml-secret-key-path"], system);
   if (secret.kind === "error") return secret;
-  const keys = secret.texts.map((text) => createHash("sha256").update(text).digest());
+  const keys = secret.texts.map((text) => hash("sha256", text, "buffer"));
   return {
     kind: "valid",
     family: bind.family,

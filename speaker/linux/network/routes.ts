@@ -141,7 +141,7 @@ function leadsToGateway(flags: string | undefined): boolean {
 
 function addressBytes(hexadecimal: string | undefined, length: number): Uint8Array | undefined {
   if (hexadecimal?.length !== 2 * length || !/^[0-9a-fA-F]+$/.test(hexadecimal)) return undefined;
-  return Uint8Array.from(hexadecimal.match(/../g) ?? [], (octet) => Number.parseInt(octet, 16));
+  return Buffer.from(hexadecimal, "hex");
 }
 
 function byMetric(gateways: DefaultGateway[]): DefaultGateway[] {

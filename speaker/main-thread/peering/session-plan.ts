@@ -1,5 +1,5 @@
 /** The plan of a BGP session: where it connects to, its settings, and its routes. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { type BgpPeer, familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
 import { formatIpAddress, type IpAddress } from "../../../lib/net/ip-address.ts";
 import type { Routes } from "../../../lib/placement/route.ts";
@@ -41,11 +41,11 @@ export class SessionPlanner {
    */
   #identifiersOf({ routerId }: BgpPeer): Identifiers {
     if (routerId !== undefined) return { identifier: Number(routerId.value) };
-    const hash = createHash("sha256").update(this.#node).digest().readUInt32BE();
+    const digest = hash("sha256", this.#node, "buffer").readUInt32BE();
     const address = this.#internalIps().find(({ family }) => family === "IPv4");
-    this.#identifier ??= address === undefined ? hash : Number(address.value);
+    this.#identifier ??= address === undefined ? digest : Number(address.value);
     const { first, count } = SPARE_IDENTIFIERS;
-    return { identifier: this.#identifier, spareIdentifier: first + (hash % count) };
+    return { identifier: this.#identifier, spareIdentifier: first + (digest % count) };
   }
 }
 

@@ -1,5 +1,5 @@
 /** A Node's name as the value of a label. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 
 /** Kubernetes' limit for the value of a label. */
 const MAX_LABEL_LENGTH = 63;
@@ -12,6 +12,6 @@ const DIGEST_LENGTH = 8;
  */
 export function nodeLabelValue(node: string): string {
   if (node.length <= MAX_LABEL_LENGTH) return node;
-  const digest = createHash("sha256").update(node).digest("hex").slice(0, DIGEST_LENGTH);
+  const digest = hash("sha256", node, "hex").slice(0, DIGEST_LENGTH);
   return `${node.slice(0, MAX_LABEL_LENGTH - DIGEST_LENGTH - 1)}-${digest}`;
 }
