@@ -10,7 +10,10 @@ import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { SpeakerReports } from "../cluster/speaker-reports.ts";
 import { helmValueAdvice } from "../helm-value-advice.ts";
 import type { Problem } from "../problem.ts";
-import { advertisementAdvice, misplacedAdvertisementAdvice } from "../reachability/unannounced.ts";
+import {
+  advertisementAdvice,
+  misplacedAdvertisementAdvice,
+} from "../reachability/advertisement-advice.ts";
 import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
