@@ -1,8 +1,3 @@
-/**
- * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the
- * routes. A command gets its result from `lib/diagnosis/`, so that the terminal and the live page
- * say the same.
- */
 import {
   AliasNotFoundError,
   type Application,
@@ -32,6 +27,12 @@ import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
 import { versionCommand } from "./commands/version.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
+/**
+ * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the
+ * routes. A command gets its result from `lib/diagnosis/`, so that the terminal and the live page
+ * say the same.
+ */
+import { knownFlagsOf } from "./input/known-flags.ts";
 import { describeUnknownFlag } from "./input/unknown-flag.ts";
 import { normalize, normalizePartial, flagValueOf } from "./input/words.ts";
 import { type Block, command, paragraph } from "./output/blocks.ts";
@@ -70,6 +71,8 @@ const routes = buildRouteMap({
       `For the guide, see ${pageUrl("guides/use-the-kubectl-plugin.md")}.`,
   },
 });
+
+const FLAGS = knownFlagsOf(routes);
 
 const SEE_USAGE = "To see the usage, add --help.";
 
@@ -110,7 +113,7 @@ function applicationFor(context: CliContext): Application<CliContext> {
  * Undefined if there is none.
  */
 function describeMistake(inputs: readonly string[]): string | undefined {
-  const unknown = describeUnknownFlag(inputs, routes);
+  const unknown = describeUnknownFlag(inputs, FLAGS);
   if (unknown !== undefined) return `${unknown} ${SEE_USAGE}`;
   // Users of kubectl type `source <(... completion bash)`, but the script would end their shell.
   const [name, shell = "-"] = inputs;
@@ -128,7 +131,7 @@ export async function runCommand(words: readonly string[], context: CliContext):
     stdout: lineWrappingStream(context, stdout),
     stderr: lineWrappingStream(context, stderr),
   };
-  const inputs = normalize(words);
+  const inputs = normalize(words, FLAGS);
   const mistake = describeMistake(inputs);
   if (mistake !== undefined) {
     note(context, mistake);
@@ -150,7 +153,7 @@ export async function runCommand(words: readonly string[], context: CliContext):
  * directive for the shell.
  */
 export async function complete(words: readonly string[], context: CliContext): Promise<void> {
-  const inputs = normalizePartial(words);
+  const inputs = normalizePartial(words, FLAGS);
   const { stdout } = context.process;
   if (FILE_FLAGS.has(inputs.at(-2) ?? "")) {
     stdout.write(`:${DIRECTIVE.files}\n`);
@@ -172,15 +175,15 @@ export async function complete(words: readonly string[], context: CliContext): P
 /** A context that uses the cluster and the namespace that the user has typed so far. */
 function withTypedFlags(words: readonly string[], context: CliContext): CliContext {
   const flags = {
-    kubeconfig: flagValueOf(words, "--kubeconfig"),
-    context: flagValueOf(words, "--context"),
+    kubeconfig: flagValueOf(words, FLAGS, "--kubeconfig"),
+    context: flagValueOf(words, FLAGS, "--context"),
   };
   return {
     ...context,
     kubectl: (_flags, args) => context.kubectl(flags, args),
     async connect() {
       const connection = await context.connect(flags);
-      const namespace = flagValueOf(words, "-n", "--namespace") ?? connection.namespace;
+      const namespace = flagValueOf(words, FLAGS, "-n", "--namespace") ?? connection.namespace;
       return { ...connection, namespace };
     },
   };

@@ -2,13 +2,8 @@
  * Rewrites the command line into the form that Stricli, the command-line library, reads. Users of
  * kubectl put flags before the command, write -ojson, and ask for `help`.
  */
+import type { KnownFlags } from "./known-flags.ts";
 
-/** The flags that take a value. The word after one of them is never a command. */
-const WITH_VALUE = new Set([
-  ..."-n -o -l -f --namespace --output --selector --filename --kubeconfig --context".split(" "),
-  ..."--herald-namespace --node --pool --drain --pause --port".split(" "),
-  ..."--metallb-version --metallb-mode".split(" "),
-]);
 const SERVICE_TYPES = new Set(["svc", "service", "services"]);
 const TAKES_SERVICE = new Set(["explain", "describe", "test", "move"]);
 const HELP_FLAGS = new Set(["-h", "--help"]);
@@ -24,8 +19,8 @@ interface Words {
  * Rewrites the command-line arguments for Stricli: the command and its arguments come first, and
  * then the flags. For example, "-ojson get svc" becomes "svc -o json".
  */
-export function normalize(words: readonly string[]): string[] {
-  const { positionals, flags } = split(words);
+export function normalize(words: readonly string[], known: KnownFlags): string[] {
+  const { positionals, flags } = split(words, known);
   const [command, ...rest] = positionals;
   if (command === "help") return [...rest, "--help"];
   if (flags.some((flag) => HELP_FLAGS.has(flag))) return [...positionals, "--help"];
@@ -33,14 +28,14 @@ export function normalize(words: readonly string[]): string[] {
 }
 
 /** Like `normalize`, for a command line whose last word is incomplete. That word stays last. */
-export function normalizePartial(words: readonly string[]): string[] {
+export function normalizePartial(words: readonly string[], known: KnownFlags): string[] {
   const last = words.at(-1) ?? "";
-  const ending = last.includes("=") ? splitFlag(last) : [last];
-  const { positionals, flags } = split([...words.slice(0, -1), ...ending.slice(0, -1)]);
+  const ending = last.includes("=") ? splitFlag(last, known) : [last];
+  const { positionals, flags } = split([...words.slice(0, -1), ...ending.slice(0, -1)], known);
   const partial = ending.at(-1) ?? "";
   const [command, ...rest] = positionals;
   if (command === "help") return [...rest, partial];
-  const isAboutFlag = partial.startsWith("-") || WITH_VALUE.has(flags.at(-1) ?? "");
+  const isAboutFlag = partial.startsWith("-") || known.withValue.has(flags.at(-1) ?? "");
   if (!isAboutFlag) return [...positionals, partial];
   // Stricli completes flags only after a command. If the user hasn't typed one yet, propose the
   // flags of `status`, which can precede any command.
@@ -51,9 +46,10 @@ export function normalizePartial(words: readonly string[]): string[] {
 /** Returns the value of the last flag in the command line that has one of these names. */
 export function flagValueOf(
   words: readonly string[],
+  known: KnownFlags,
   ...names: readonly string[]
 ): string | undefined {
-  const { flags } = split(words);
+  const { flags } = split(words, known);
   return flags.findLast((_, index) => names.includes(flags[index - 1] ?? ""));
 }
 
@@ -61,21 +57,21 @@ export function flagValueOf(
  * Returns the name of each flag in the command line, such as "-o" and "--as". "-Aw" counts as "-A"
  * and "-w".
  */
-export function flagNames(words: readonly string[]): string[] {
-  const { flags } = split(words);
+export function flagNames(words: readonly string[], known: KnownFlags): string[] {
+  const { flags } = split(words, known);
   return flags.flatMap((word, index) => {
-    if (WITH_VALUE.has(flags[index - 1] ?? "")) return [];
+    if (known.withValue.has(flags[index - 1] ?? "")) return [];
     const [name = ""] = word.split("=", 1);
     return /^-\w+$/.test(name) ? Array.from(name.slice(1), (letter) => `-${letter}`) : [name];
   });
 }
 
-function split(words: readonly string[]): Words {
+function split(words: readonly string[], known: KnownFlags): Words {
   const positionals: string[] = [];
   const flags: string[] = [];
   for (const word of words) {
-    if (WITH_VALUE.has(flags.at(-1) ?? "")) flags.push(word);
-    else if (word.startsWith("-")) flags.push(...splitFlag(word));
+    if (known.withValue.has(flags.at(-1) ?? "")) flags.push(word);
+    else if (word.startsWith("-")) flags.push(...splitFlag(word, known));
     else positionals.push(word);
   }
   return { positionals, flags };
@@ -85,10 +81,10 @@ function split(words: readonly string[]): Words {
  * Separates a flag from its value: "-ojson", "-o=json", and "--output=json" each become two
  * entries.
  */
-function splitFlag(word: string): string[] {
+function splitFlag(word: string, known: KnownFlags): string[] {
   const [, name = "", value = ""] =
     /^(--[\w-]+)=(.*)$/s.exec(word) ?? /^(-\w)=?(.+|(?<==))$/s.exec(word) ?? [];
-  return WITH_VALUE.has(name) ? [name, value] : [word];
+  return known.withValue.has(name) ? [name, value] : [word];
 }
 
 /**
