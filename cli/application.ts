@@ -1,3 +1,9 @@
+/**
+ * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the
+ * routes. A command gets its result from `lib/diagnosis/`, so that the terminal and the live page
+ * say the same.
+ */
+
 import {
   AliasNotFoundError,
   type Application,
@@ -27,11 +33,6 @@ import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
 import { versionCommand } from "./commands/version.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
-/**
- * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the
- * routes. A command gets its result from `lib/diagnosis/`, so that the terminal and the live page
- * say the same.
- */
 import { knownFlagsOf } from "./input/known-flags.ts";
 import { describeUnknownFlag } from "./input/unknown-flag.ts";
 import { normalize, normalizePartial, flagValueOf } from "./input/words.ts";

@@ -1,5 +1,6 @@
-import type { EventBody } from "../kube/objects.ts";
 /** Describes the faults that a SpeakerStatus reports, for events and for `kubectl herald`. */
+
+import type { EventBody } from "../kube/objects.ts";
 import { listOf } from "../wording.ts";
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
 import { seeTroubleshooting } from "./troubleshooting.ts";

@@ -1,3 +1,9 @@
+/**
+ * The reconciler for the configuration. If an object has an error, its last valid version stays in
+ * use. If a new configuration lacks an address that is still announced, the former pool stays until
+ * the controller has moved that Service.
+ */
+
 import {
   type Config,
   describeFieldError,
@@ -9,11 +15,6 @@ import { formatIpRange } from "../../../lib/net/ip-address.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { SharedMetrics } from "../../../lib/server/metrics.ts";
-/**
- * The reconciler for the configuration. If an object has an error, its last valid version stays in
- * use. If a new configuration lacks an address that is still announced, the former pool stays until
- * the controller has moved that Service.
- */
 import { listOf } from "../../../lib/wording.ts";
 
 /**
