@@ -11,6 +11,12 @@
  * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `new`, `bgp`, or
  *   `withdrawal`. Without `costs`, the run measures only times, and is much shorter.
  *
+ * To profile a start, use perf. `--cpu-prof` also counts the time that threads wait in the kernel:
+ *
+ *     perf record --all-cpus -g node bench/scaling/main.ts --sizes=1000 --only=herald \
+ *       --skip=churn,restart,new --node-options=--perf-basic-prof,--interpreted-frames-native-stack
+ *     perf report --comms=MainThread,packet,V8Worker
+ *
  * This file makes the network. `inside.ts` does the rest, on the control host.
  */
 import { spawn } from "node:child_process";

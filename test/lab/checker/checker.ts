@@ -1,7 +1,27 @@
 /**
  * Checks that the state which Herald reports for each Service matches what a client sees, and that
- * Herald stops writing to the API server once it has reacted to a fault. docs/contributing/lab.md
- * has the rules.
+ * Herald stops writing to the API server once it has reacted to a fault.
+ *
+ * It reads the `Announced` condition, `doctor`, `status`, `services`, and the map's model, tries
+ * each TCP and UDP port of each Service, and waits until all of this is true:
+ *
+ * - If the client fails on a Service, nothing says that it works. If the client is served, nothing
+ *   says that it's down.
+ * - `doctor` has the situation's `findings`, and no others but those that are `tolerated`.
+ * - While the fault lasts, Herald writes nothing but its Lease for four seconds, and the nodes open
+ *   at most one connection to the API server.
+ * - The findings end within a minute after the fault is undone.
+ *
+ * At the end of a layer 2 situation, the files beside this one also judge the history:
+ *
+ * - A node that lost power is named in the metric behind `HeraldNodeDead`. That metric and the Events
+ *   of marked pods name no other node, unless it's in the situation's `mayBeNamedDead`.
+ * - The map shows a failover only if the client's neighbor cache changed to that node, and it shows
+ *   one if a leader lost power. An Event must then name another node. A VIP behind a MAC address
+ *   that no node has isn't judged.
+ *
+ * For mistakes and in the tests of `doctor`, promtool applies the chart's alerts to Herald's
+ * metrics. `HeraldServiceDown` must fire for exactly the Services with an error.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";

@@ -49,7 +49,8 @@ const CALM_MS = 3_000;
 
 /**
  * The faults. Most of them may cut connections: when the sessions return one after another, the
- * router's next hops change, and it sends open connections to other nodes.
+ * router's next hops change, and it sends open connections to other nodes. A fifth leaves room for
+ * a busy machine, and still tells that from a full rehash, which cuts two thirds.
  */
 const SITUATIONS: readonly RouterSituation[] = [
   {
