@@ -14,11 +14,11 @@
  *
  * At the end of a layer 2 situation, the files beside this one also judge the history:
  *
- * - A node that lost power is named in the metric behind `HeraldNodeDead`. That metric and the Events
- *   of marked pods name no other node, unless it's in the situation's `mayBeNamedDead`.
- * - The map shows a failover only if the client's neighbor cache changed to that node, and it shows
- *   one if a leader lost power. An Event must then name another node. A VIP behind a MAC address
- *   that no node has isn't judged.
+ * - The metric behind `HeraldNodeDead` names a node that lost power.
+ * - That metric and Events name no other node, unless it's in the situation's `mayBeNamedDead`.
+ * - The map shows a failover only if the client's neighbor cache changed to that node. That isn't
+ *   judged for a VIP behind a MAC address that no node has.
+ * - If a leader lost power, the map shows a failover, and an Event names another node.
  *
  * For mistakes and in the tests of `doctor`, promtool applies the chart's alerts to Herald's
  * metrics. `HeraldServiceDown` must fire for exactly the Services with an error.
