@@ -2,6 +2,11 @@
  * Finds the context, the cluster, and the user that kubectl would use. The rules are those of
  * https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/, and
  * test/dist/plugin-kubeconfig.test.ts compares the result with kubectl's.
+ *
+ * client-node can't do this job: it merges files in another order, ignores fields such as
+ * `tokenFile`, and hides what a login prints. Nor can `kubectl config view`: it doesn't say which
+ * file an entry is from, which relative paths depend on, and MicroK8s and k0s have no `kubectl` in
+ * PATH. So kubectl only converts a file that js-yaml refuses.
  */
 import { readFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";

@@ -1,4 +1,4 @@
-/** The runs from which the diagrams in docs/contributing/leadership.md take their times. */
+/** Three typical runs. The diagram in docs/contributing/leadership.md has the first one's times. */
 
 import { NEW_VIP_MS } from "../../speaker/election/timing.ts";
 import { type NodeId, nodeIdOf, type SimEvent } from "./events.ts";
