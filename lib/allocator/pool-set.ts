@@ -1,5 +1,6 @@
 /** The pools of one configuration, with a lookup from an address to its pool. */
 import type { Pool } from "../config/config.ts";
+import { RangeSet } from "../config/range-set.ts";
 import { includesAddress, type IpAddress, type IpFamily } from "../net/ip-address.ts";
 import type { Allocation } from "./allocation.ts";
 import { PoolRange } from "./pool-range.ts";
@@ -18,22 +19,27 @@ export interface AddressCount {
 export class PoolSet {
   /** The pools by name, in alphabetical order. */
   readonly byName: ReadonlyMap<string, Pool>;
-  /**
-   * The ranges of all pools, in the order of their specs. The ranges of different pools never
-   * overlap, which lib/config/ checks.
-   */
-  readonly #ranges: readonly PoolRange[];
+  /** The ranges of each pool, in the order of its spec. */
+  readonly #rangesOf = new Map<string, readonly PoolRange[]>();
+  /** The ranges of all pools. They never overlap, which lib/config/ checks. */
+  readonly #all = new RangeSet<PoolRange>();
 
   constructor(pools: ReadonlyMap<string, Pool>) {
     this.byName = pools;
-    this.#ranges = [...pools.values()].flatMap((pool) =>
-      pool.ranges.map((range) => new PoolRange(pool, range)),
-    );
+    for (const pool of pools.values()) {
+      const ranges = pool.ranges.map((range) => {
+        const own = new PoolRange(pool, range);
+        this.#all.add(range, own);
+        return own;
+      });
+      this.#rangesOf.set(pool.name, ranges);
+    }
   }
 
   /** The range that has the address, or undefined. */
   rangeOf(address: IpAddress): PoolRange | undefined {
-    return this.#ranges.find((range) => range.owns(address));
+    const range = this.#all.noteAt(address);
+    return range?.owns(address) === true ? range : undefined;
   }
 
   /**
@@ -52,7 +58,7 @@ export class PoolSet {
 
   /** The pool's ranges of the family, in the order of its spec. */
   rangesIn(pool: string, family: IpFamily): readonly PoolRange[] {
-    return this.#ranges.filter((range) => range.pool.name === pool && range.family === family);
+    return (this.#rangesOf.get(pool) ?? []).filter((range) => range.family === family);
   }
 
   /**

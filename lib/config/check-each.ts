@@ -27,6 +27,8 @@ export interface CheckOptions<T> {
    * it's the whole object.
    */
   readonly conflictKey?: (value: T) => unknown;
+  /** Objects can only conflict within a group. By default, all are in one. */
+  readonly groupOf?: (value: T) => string;
   /** Checks an object for conflicts with those accepted before it. Returns its usable part. */
   readonly resolveConflicts?: (
     value: T,
@@ -94,18 +96,26 @@ export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
   const resources = objects.map((object) => parseResource(object, options));
   const byPrecedence = resources.toSorted((a, b) => compareText(a.precedence, b.precedence));
   const valid = new Map<string, T>();
+  const groups = new Map<string | undefined, T[]>();
+  const groupWith = (value: T): T[] => {
+    const key = options.groupOf?.(value);
+    const group = groups.get(key) ?? [];
+    groups.set(key, group);
+    return group;
+  };
   for (const { name, errors, before, value } of byPrecedence) {
     if (valid.has(name)) {
       errors.add("metadata.name", `duplicate definition of ${kind} ${JSON.stringify(name)}`);
     }
-    const others = [...valid.values()];
     let used: T | undefined;
-    if (value !== undefined) used = resolveConflicts(value, errors, others);
+    if (value !== undefined) used = resolveConflicts(value, errors, groupWith(value));
     if (before !== undefined) {
-      used ??= resolveConflicts(before, new FieldErrors({ kind, name }), others);
+      used ??= resolveConflicts(before, new FieldErrors({ kind, name }), groupWith(before));
     }
-    used ??= fallback?.(name, value, others);
-    if (used !== undefined) valid.set(name, used);
+    used ??= fallback?.(name, value, value === undefined ? [] : groupWith(value));
+    if (used === undefined) continue;
+    valid.set(name, used);
+    groupWith(used).push(used);
   }
   const byName = resources.toSorted((a, b) => compareText(a.name, b.name));
   return {

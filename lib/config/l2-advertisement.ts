@@ -1,4 +1,5 @@
 /** Reads L2Advertisement resources. */
+import { memoize } from "../memoize.ts";
 import type { L2Advertisement, Labels, PreferredNodes } from "./config.ts";
 import {
   readInteger,
@@ -13,7 +14,7 @@ import {
   type Fields,
   type ResourceInput,
 } from "./field-errors.ts";
-import { readSelector, readSelectors, selectorMatches } from "./label-selector.ts";
+import { readSelector, readSelectors, matchesAny } from "./label-selector.ts";
 
 /** Weights have the same range as in Kubernetes' preferred node affinity. */
 const MIN_WEIGHT = 1;
@@ -25,6 +26,12 @@ export interface SelectablePool {
   readonly labels?: Labels | undefined;
 }
 
+/** The pools by their names. Each advertisement looks up some of the same pools. */
+export const poolsByName = memoize(
+  (pools: readonly SelectablePool[]): ReadonlyMap<string, SelectablePool> =>
+    new Map(pools.map((pool) => [pool.name, pool])),
+);
+
 /** Reads the spec of an advertisement, and adds errors to `errors`. */
 export function readL2Advertisement(
   object: ResourceInput,
@@ -34,16 +41,14 @@ export function readL2Advertisement(
   const field = readSpec(object, errors);
   // `readPools` reports the errors of this field.
   const { value: named } = field("ipAddressPools");
-  const known = pools.map(({ name }) => name);
+  const known = poolsByName(pools);
   const unknownPools = Array.isArray(named)
-    ? named.filter((name) => typeof name === "string" && !known.includes(name))
+    ? named.filter((name) => typeof name === "string" && !known.has(name))
     : [];
   return {
     name: object.name,
     ...(unknownPools.length > 0 && { unknownPools }),
-    pools: readPools(field, pools)
-      .map((pool) => pool.name)
-      .sort(),
+    pools: readPools(field, pools),
     nodeSelectors: readSelectors(field("nodeSelectors"), "nodeSelectors"),
     serviceSelectors: readSelectors(field("serviceSelectors"), "serviceSelectors"),
     // Duplicate names of interfaces are harmless.
@@ -53,19 +58,16 @@ export function readL2Advertisement(
 }
 
 /**
- * The pools that an advertisement includes: by name and by label, or all if both lists are empty.
- * Names of missing pools are ignored, because they can be created later.
+ * The sorted names of the pools that an advertisement includes: by name and by label, or all if
+ * both lists are empty. Names of missing pools are ignored, because they can be created later.
  */
-export function readPools<T extends SelectablePool>(field: Fields, pools: readonly T[]): T[] {
-  const names = new Set(readUniqueStrings(field("ipAddressPools"), "ipAddressPools"));
+export function readPools(field: Fields, pools: readonly SelectablePool[]): string[] {
+  const names = readUniqueStrings(field("ipAddressPools"), "ipAddressPools");
   const selectors = readSelectors(field("ipAddressPoolSelectors"), "ipAddressPoolSelectors");
-  const hasAll = names.size === 0 && selectors.length === 0;
-  return pools.filter(
-    (pool) =>
-      hasAll ||
-      names.has(pool.name) ||
-      selectors.some((selector) => selectorMatches(selector, pool.labels)),
-  );
+  const named = names.filter((name) => poolsByName(pools).has(name));
+  const isOnlyByName = names.length > 0 && selectors.length === 0;
+  const selected = isOnlyByName ? [] : pools.filter(({ labels }) => matchesAny(selectors, labels));
+  return [...new Set([...named, ...selected.map(({ name }) => name)])].sort();
 }
 
 function readPreferredNodes(field: Field): PreferredNodes[] {

@@ -6,7 +6,7 @@ import type { CustomResource } from "../kube/objects.ts";
 import { checkEach } from "./check-each.ts";
 import type { Config, Pool, ParseResult } from "./config.ts";
 import { readIpAddressPool, withoutOverlaps } from "./ip-address-pool.ts";
-import { readL2Advertisement } from "./l2-advertisement.ts";
+import { poolsByName, readL2Advertisement, type SelectablePool } from "./l2-advertisement.ts";
 import { RangeSet } from "./range-set.ts";
 
 /** All resources in Herald's namespace that configure it, in any order. */
@@ -38,15 +38,14 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Pars
     resolveConflicts: (pool, errors) => withoutOverlaps(pool, errors, defined),
   });
   const selectable = resources.pools.map(({ metadata }) => metadata);
+  const former = new Map(previous?.l2Advertisements.map((each) => [each.name, each]));
   const l2Advertisements = checkEach({
     kind: "L2Advertisement",
     objects: resources.l2Advertisements,
-    previous: new Map(
-      previous?.l2Advertisements.map((advertisement) => [advertisement.name, advertisement]),
-    ),
+    previous: former,
     read: (object, errors) => readL2Advertisement(object, errors, selectable),
     resolveConflicts: (advertisement) =>
-      withDeletedPools(advertisement, previous?.l2Advertisements, resources.pools),
+      withDeletedPools(advertisement, former.get(advertisement.name), selectable),
   });
   return {
     config: { pools: pools.valid, l2Advertisements: [...l2Advertisements.valid.values()] },
@@ -58,13 +57,14 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Pars
  * Keeps deleted pools in the advertisement that included them, because Services keep their
  * addresses during a grace period.
  */
-export function withDeletedPools<
-  T extends { readonly name: string; readonly pools: readonly string[] },
->(advertisement: T, previous: readonly T[] = [], pools: readonly CustomResource[] = []): T {
-  const former = previous.find(({ name }) => name === advertisement.name)?.pools ?? [];
-  const deleted = former.filter(
-    (name) =>
-      pools.every(({ metadata }) => metadata.name !== name) && !advertisement.pools.includes(name),
+export function withDeletedPools<T extends { readonly pools: readonly string[] }>(
+  advertisement: T,
+  previous: T | undefined,
+  pools: readonly SelectablePool[],
+): T {
+  const existing = poolsByName(pools);
+  const deleted = (previous?.pools ?? []).filter(
+    (name) => !existing.has(name) && !advertisement.pools.includes(name),
   );
   return deleted.length === 0
     ? advertisement

@@ -1,5 +1,5 @@
 /** Finds overlaps between address ranges, such as those of different pools. */
-import type { IpRange } from "../net/ip-address.ts";
+import type { IpAddress, IpRange } from "../net/ip-address.ts";
 
 interface Member<Note> {
   readonly range: IpRange;
@@ -43,6 +43,13 @@ export class RangeSet<Note> {
     const overlapped = list[low];
     list.splice(low, end - low, ...members);
     return { free, overlapped: end > low ? overlapped?.note : undefined };
+  }
+
+  /** The note of the range that has the address, if there is one. */
+  noteAt({ family, value }: IpAddress): Note | undefined {
+    const list = this.#sorted[family];
+    const member = list[countBefore(list, value)];
+    return member !== undefined && member.range.first <= value ? member.note : undefined;
   }
 }
 

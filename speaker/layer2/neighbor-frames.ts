@@ -1,5 +1,6 @@
 /** Address resolution: encodes requests and decodes replies. ARP for IPv4, NDP for IPv6. */
 
+import { memoize } from "../../lib/memoize.ts";
 import { type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { tryDecode } from "../wire/decode-error.ts";
 import { isLinkLocal, multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
@@ -61,18 +62,10 @@ export function subnetOf(own: IpAddress, prefixLength: number): Subnet {
   return { own, mask: ((1n << BigInt(prefixLength)) - 1n) << BigInt(bits - prefixLength) };
 }
 
-/** The results of `subnetsOf`. Each step of each VIP needs them, and addresses rarely change. */
-const knownSubnets = new WeakMap<readonly OwnAddress[], readonly Subnet[]>();
-
-/** The subnets of an interface with these addresses. */
-export function subnetsOf(addresses: readonly OwnAddress[]): readonly Subnet[] {
-  let subnets = knownSubnets.get(addresses);
-  if (subnets === undefined) {
-    subnets = addresses.map((each) => subnetOf(parseIpAddress(each.address), each.prefixLength));
-    knownSubnets.set(addresses, subnets);
-  }
-  return subnets;
-}
+/** The subnets of an interface with these addresses. Each step of each VIP needs them. */
+export const subnetsOf = memoize((addresses: readonly OwnAddress[]): readonly Subnet[] =>
+  addresses.map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength)),
+);
 
 /** This host's address in the target's subnet. Undefined if none of `subnets` contains it. */
 export function ownAddressFor(

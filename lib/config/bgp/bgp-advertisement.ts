@@ -52,14 +52,9 @@ export interface BgpAdvertisement {
   readonly serviceSelectors: readonly LabelSelector[];
 }
 
-/** The fields of a pool that an advertisement needs. */
-export interface AdvertisedPool extends SelectablePool {
-  readonly ranges: readonly IpRange[];
-}
-
 /** The resources that an advertisement can refer to. */
 export interface AdvertisementContext {
-  readonly pools: readonly AdvertisedPool[];
+  readonly pools: readonly SelectablePool[];
   /**
    * The names that Community resources define. Undefined if those resources weren't read. An
    * unknown name is then no error.
@@ -110,7 +105,7 @@ export function readBgpAdvertisement(
   }
   return {
     name: object.name,
-    pools: pools.map((pool) => pool.name).sort(),
+    pools,
     peers: readUniqueStrings(field("peers"), "peers"),
     aggregationLength,
     localPref: readUpTo(MAX_LOCAL_PREF, field("localPref"), "local preference"),
@@ -129,13 +124,14 @@ export function readBgpAdvertisement(
 export function checkAggregates(
   { pools: names, aggregationLength }: BgpAdvertisement,
   errors: FieldErrors,
-  pools: readonly AdvertisedPool[],
+  rangesOf: (pool: string) => readonly IpRange[],
 ): void {
   for (const family of ["IPv4", "IPv6"] as const) {
     const length = aggregationLength[family];
-    const narrow = pools
-      .flatMap(({ name, ranges }) => (names.includes(name) ? ranges : []))
-      .find((range) => range.family === family && length < shortestPrefix(range));
+    if (length === Number(familyBits(family))) continue;
+    const narrow = names
+      .flatMap(rangesOf)
+      .find((range) => range.family === family && !hasAggregate(range, length));
     if (narrow !== undefined) {
       errors.addConflict(
         `spec.${LENGTH_FIELD[family]}`,

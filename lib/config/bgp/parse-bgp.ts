@@ -2,7 +2,10 @@
  * Parses the BGP resources into a BgpConfig and a list of errors. Pure,
  * and never throws. Unknown fields are ignored.
  */
+
 import type { CustomResource } from "../../kube/objects.ts";
+import { memoize } from "../../memoize.ts";
+import type { IpRange } from "../../net/ip-address.ts";
 import { quoteMistyped } from "../../typing-mistakes.ts";
 import { checkEach, type CheckResult } from "../check-each.ts";
 import { configText, type Labels, type LabelSelector, type ParseResult } from "../config.ts";
@@ -14,7 +17,6 @@ import { readBfdProfile, type BfdProfile } from "./bfd-profile.ts";
 import {
   checkAggregates,
   readBgpAdvertisement,
-  type AdvertisedPool,
   type BgpAdvertisement,
 } from "./bgp-advertisement.ts";
 import { type BgpPeer, describePeer, readBgpPeer } from "./bgp-peer.ts";
@@ -132,34 +134,32 @@ function checkCommunities(objects: readonly CustomResource[]): CheckResult<Commu
   });
 }
 
-function advertisedPool(pool: CustomResource): AdvertisedPool {
-  const { name, labels } = pool.metadata;
-  return { name, labels, ranges: validRangesOf(pool) };
-}
-
 function checkAdvertisements(
   { resources, shareANode, previous }: ParseContext,
   communityNames: CommunityNames | undefined,
 ): CheckResult<BgpAdvertisement> {
   const kind = "BGPAdvertisement";
-  const pools = (resources.pools ?? []).map(advertisedPool);
+  const pools = (resources.pools ?? []).map(({ metadata }) => metadata);
+  const ranges = new Map(resources.pools?.map((pool) => [pool.metadata.name, validRangesOf(pool)]));
+  const rangesOf = (pool: string): readonly IpRange[] => ranges.get(pool) ?? [];
+  const former = new Map(previous?.advertisements.map((each) => [each.name, each]));
   return checkEach({
     kind,
     objects: resources.advertisements ?? [],
-    previous: new Map(previous?.advertisements.map((each) => [each.name, each])),
+    previous: former,
     read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
     conflictKey: (own) => ({ ...own, communities: [], weightByPods: false }),
     resolveConflicts: (advertisement, errors, others) => {
-      checkAggregates(advertisement, errors, pools);
-      const own = withDeletedPools(advertisement, previous?.advertisements, resources.pools);
-      return unlessConflicting(own, errors, { others, shareANode, pools });
+      checkAggregates(advertisement, errors, rangesOf);
+      const own = withDeletedPools(advertisement, former.get(advertisement.name), pools);
+      return unlessConflicting(own, errors, { others, shareANode, rangesOf });
     },
     // After a restart, it's unknown which of two conflicting advertisements was valid first. So the
     // loser isn't dropped, but keeps its pools that have no conflict.
     fallback: (name, own, others) => {
       if (own === undefined) return undefined;
       const ignored = new FieldErrors({ kind, name });
-      const context = { others, shareANode, pools };
+      const context = { others, shareANode, rangesOf };
       const hasNoConflict = (pool: string): boolean =>
         unlessConflicting({ ...own, pools: [pool] }, ignored, context) !== undefined;
       return { ...own, pools: own.pools.filter(hasNoConflict) };
@@ -179,6 +179,7 @@ function checkPeers(
     objects: resources.peers ?? [],
     previous: previous?.peers,
     read: readBgpPeer,
+    groupOf: sessionKeyOf,
     conflictKey: (peer) => [sessionKeyOf(peer), peer.nodeSelectors],
     resolveConflicts: (peer, errors, others) => {
       const { bfdProfile } = peer;
@@ -195,26 +196,15 @@ function checkPeers(
   });
 }
 
-/**
- * Caches the results of `sessionKeyOf`, because each admission review compares each peer with all
- * others.
- */
-const sessions = new WeakMap<BgpPeer, string>();
-
 /** A text that is equal for two peers if they describe the same session. */
-function sessionKeyOf(peer: BgpPeer): string {
-  const known = sessions.get(peer);
-  if (known !== undefined) return known;
-  const { endpoint, port, vrf, sourceAddress } = peer;
-  const session = configText([endpoint, port, vrf, sourceAddress]);
-  sessions.set(peer, session);
-  return session;
-}
+const sessionKeyOf = memoize(({ endpoint, port, vrf, sourceAddress }: BgpPeer): string =>
+  configText([endpoint, port, vrf, sourceAddress]),
+);
 
 /**
  * A peer accepts one session per address (RFC 4271, section 6.8). Two resources for the same
- * session on one node would conflict. Returns the peer, unless one of `others` has the same
- * session.
+ * session on one node would conflict. Returns the peer, unless one of `others`, which have the
+ * same session, selects one of its nodes.
  */
 function unlessDuplicate(
   peer: BgpPeer,
@@ -222,11 +212,7 @@ function unlessDuplicate(
   others: readonly BgpPeer[],
   shareANode: NodeOverlap,
 ): BgpPeer | undefined {
-  const duplicate = others.find(
-    (other) =>
-      sessionKeyOf(other) === sessionKeyOf(peer) &&
-      shareANode(other.nodeSelectors, peer.nodeSelectors),
-  );
+  const duplicate = others.find((other) => shareANode(other.nodeSelectors, peer.nodeSelectors));
   if (duplicate === undefined) return peer;
   const { kind } = peer.endpoint;
   errors.addConflict(
@@ -243,7 +229,7 @@ const ONE_PER_PREFIX = { localPref: "local preference", asPathPrepend: "AS path 
 interface ConflictContext {
   readonly others: readonly BgpAdvertisement[];
   readonly shareANode: NodeOverlap;
-  readonly pools: readonly AdvertisedPool[];
+  readonly rangesOf: (pool: string) => readonly IpRange[];
 }
 
 /**
@@ -253,20 +239,23 @@ interface ConflictContext {
 function unlessConflicting(
   own: BgpAdvertisement,
   errors: FieldErrors,
-  { others, shareANode, pools }: ConflictContext,
+  { others, shareANode, rangesOf }: ConflictContext,
 ): BgpAdvertisement | undefined {
   // Advertisements for certain Services are compared later, when the Services are known.
   if (own.serviceSelectors.length > 0) return own;
-  const ownPools = pools.filter(({ name }) => own.pools.includes(name));
-  const shared = ({ pools: names, aggregationLength }: BgpAdvertisement): boolean =>
-    ownPools.some(
-      ({ name, ranges }) =>
-        names.includes(name) &&
-        ranges.some(({ family }) => own.aggregationLength[family] === aggregationLength[family]),
+  const ownPools = new Set(own.pools);
+  const shared = ({ pools, aggregationLength }: BgpAdvertisement): boolean =>
+    pools.some(
+      (name) =>
+        ownPools.has(name) &&
+        rangesOf(name).some(
+          ({ family }) => own.aggregationLength[family] === aggregationLength[family],
+        ),
     );
   const before = errors.list.length;
   const overlapping = others.filter(
     (other) =>
+      (other.localPref !== own.localPref || other.asPathPrepend !== own.asPathPrepend) &&
       other.serviceSelectors.length === 0 &&
       overlap(own.peers, other.peers) &&
       shareANode(own.nodeSelectors, other.nodeSelectors) &&
