@@ -418,6 +418,17 @@ describe("when the node is back", () => {
     for (const name of ["web", "other"]) expect(await cluster.serving(name)).toEqual(["a1", "b1"]);
   });
 
+  test.each([
+    ["in other words", "Node a is gone. It ran process first.", "first", []],
+    ["without a process, if none answers", "Node a is down.", undefined, ["a1"]],
+  ])("reads a mark %s", async (_, message, answer, marked) => {
+    const cluster = await outageAfter();
+    pod(({ status }) => Object.assign(status?.conditions?.[0] ?? {}, { message }))(cluster);
+    cluster.processes.set("a", answer);
+    await recover(cluster);
+    expect(await cluster.markedNotReady()).toEqual(marked);
+  });
+
   test("after a reboot, the pod of a Local Service is left to the kubelet", async () => {
     const cluster = await outageAfter(LOCAL, announced(), (each) => each.setService("db", ["a2!"]));
     cluster.processes.set("a", "second");
