@@ -7,7 +7,7 @@ import {
 } from "../../../lib/config/bgp/parse-bgp.ts";
 import type { Labels, ParseResult } from "../../../lib/config/config.ts";
 import type { KubeDependencies } from "../../../lib/kube/dependencies.ts";
-import { Informer } from "../../../lib/kube/informer.ts";
+import { affects, Informer } from "../../../lib/kube/informer.ts";
 import {
   bfdProfiles,
   bgpAdvertisements,
@@ -19,8 +19,8 @@ import {
 
 /** The dependencies of `BgpResourceCache`. */
 export interface BgpResourceCacheOptions extends KubeDependencies {
-  readonly pools: Pick<Informer<CustomResource>, "list">;
-  /** Called when a BGP resource has changed. */
+  readonly pools: Pick<Informer<CustomResource>, "list" | "listen">;
+  /** Called when a BGP resource has changed, or the labels by which one can select a pool. */
   readonly onChange: () => void;
 }
 
@@ -37,6 +37,11 @@ export class BgpResourceCache {
     const informerFor = (type: ResourceType<CustomResource>): Informer<CustomResource> =>
       new Informer({ client, clock, random, log, namespace, type, onChange });
     this.#pools = pools;
+    pools.listen({
+      onChange(change) {
+        if (affects(change, ({ metadata }) => metadata.labels)) onChange();
+      },
+    });
     this.#peers = informerFor(bgpPeers);
     this.#advertisements = informerFor(bgpAdvertisements);
     this.#communities = informerFor(communities);

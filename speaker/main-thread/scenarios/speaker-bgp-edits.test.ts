@@ -3,6 +3,7 @@ import { KubeError } from "../../../lib/kube/client.ts";
 import {
   bgpAdvertisements,
   bgpPeers,
+  ipAddressPools,
   nodes,
   pods,
   serviceBgpStatuses,
@@ -330,6 +331,21 @@ test("the metrics show no announcement if the advertisement's only peer is misty
   }
   await cluster.clock.advance(1_000);
   expect(await metrics()).not.toContain('protocol="bgp"');
+});
+
+test("routes follow the labels of a pool at once", async () => {
+  const { api, clock, router } = cluster;
+  const spec = { ipAddressPoolSelectors: [{ matchLabels: { bgp: "on" } }] };
+  api.put(bgpAdvertisements, { metadata: { name: "all", namespace }, spec });
+  await clock.advance(1_000);
+  const routeCountsWith = async (labels: Record<string, string>): Promise<number[]> => {
+    const pool = { namespace, name: "my-ippool" };
+    api.put(ipAddressPools, { ...api.peek(ipAddressPools, pool), metadata: { ...pool, labels } });
+    await clock.advance(1_000);
+    return router.connections.map(({ routes }) => routes.size);
+  };
+  expect(await routeCountsWith({ bgp: "on" })).toEqual([1, 1]);
+  expect(await routeCountsWith({})).toEqual([0, 0]);
 });
 
 test("a speaker withdraws its routes while its Node is deleted", async () => {
