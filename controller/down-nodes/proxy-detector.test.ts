@@ -42,6 +42,19 @@ describe.runIf(process.platform === "linux")("behind a sidecar", () => {
     expect(onAnswer).not.toHaveBeenCalled();
   });
 
+  test("a probe goes by the last check, and doesn't read the kernel's tables again", async () => {
+    const abort = new AbortController();
+    const server = createServer((socket) => socket.on("data", () => abort.abort("handshake")));
+    const target = await listen(server);
+    const detector = new ProxyDetector(async ({ port }) =>
+      port === target.port ? "remote" : "nobody",
+    );
+    await detector.isProxied(target);
+    detector.tcpProbe(target, abort.signal, () => abort.abort("answer"));
+    await once(abort.signal, "abort");
+    expect(abort.signal.reason).toBe("answer");
+  });
+
   test("the kubelet's TLS handshake is an answer", async () => {
     const { certificatePem: cert, privateKeyPem: key } = await issueCertificate({ names: ["a"] });
     const server = tls.createServer({ cert, key }, (socket) => socket.on("error", () => {}));

@@ -16,7 +16,8 @@ export type Acceptor = "nobody" | "local" | "remote";
 /** Finds out whether a proxy is in the way to the kubelets, and makes the probes allow for it. */
 export class ProxyDetector {
   readonly #connect: (target: Target) => Promise<Acceptor>;
-  #hasProxy = false;
+  /** The result of the last check. Undefined before the first. */
+  #hasProxy: boolean | undefined;
 
   constructor(connect = acceptorOf) {
     this.#connect = connect;
@@ -34,7 +35,7 @@ export class ProxyDetector {
   };
 
   readonly tcpProbe: TcpProbe = (target, signal, onAnswer) =>
-    probeByTcp(target, signal, onAnswer, (socket) => this.#hasProxy || endsLocally(socket));
+    probeByTcp(target, signal, onAnswer, (socket) => this.#hasProxy ?? endsLocally(socket));
 }
 
 /** Connects with TLS, because a kubelet logs each connection without a handshake. */
@@ -50,7 +51,8 @@ function acceptorOf(target: Target): Promise<Acceptor> {
 
 /**
  * Whether a connection to another host has its other end in this network namespace too. The kernel
- * then lists a socket whose remote address is this one's local address (proc_net(5)).
+ * then lists a socket whose remote address is this one's local address (proc_net(5)). For that, it
+ * walks its table of all namespaces, which blocks for tens of milliseconds on a large machine.
  */
 function endsLocally({ localAddress, localPort, remoteAddress, remotePort }: Socket): boolean {
   if (localPort === undefined || localAddress === remoteAddress) return false;
