@@ -457,6 +457,7 @@ test("reports a refused condition until the Service no longer needs it", async (
 
 test.each([
   [{ running: {} }, true, /^True Announced: node1 announces/],
+  [{ running: { startedAt: "1969-12-31T00:00:00Z" } }, true, /^False NoSpeaker/],
   [{ running: {} }, false, /^False NoSpeaker/],
   [{ waiting: { reason: "CrashLoopBackOff" } }, true, /^False NoSpeaker/],
 ])("judges the only speaker, unready and %j, with a session: %s", async (state, waits, text) => {

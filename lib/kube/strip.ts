@@ -172,7 +172,7 @@ function runningContainersOf({
   const isUnready = conditions?.some(({ type, status }) => type === "Ready" && status !== "True");
   const running = containerStatuses.filter(({ state }) => state?.running !== undefined);
   if (isUnready !== true || running.length === 0) return {};
-  return { containerStatuses: running.map(({ name = "" }) => ({ name, state: { running: {} } })) };
+  return { containerStatuses: running.map((each) => defined(each, ["name", "state"])) };
 }
 
 function stripNode(object: KubeObject): object {

@@ -51,7 +51,7 @@ export function simulateSwitchBack(snapshot: Snapshot, release: MetalLbRelease):
 function speakersOf(snapshot: Snapshot): AssumedSpeakers {
   const { pods, speakerStatuses, configurationStates } = snapshot;
   const controller = controllerSettingsOf(configurationStates);
-  const reported = speakerSummaryOf(pods, speakerStatuses, controller).settings;
+  const reported = speakerSummaryOf(snapshot, controller).settings;
   // Without a report, the summary assumes that the speakers ignore the label.
   const isReported = speakerStatuses.some((each) => speakerStatusOf(each).settings !== undefined);
   const flags = settingsOf(heraldPodsOf(pods));

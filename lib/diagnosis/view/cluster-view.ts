@@ -177,7 +177,7 @@ function livenessOf(
 ): Pick<ClusterParts, "speakers" | "notReady"> &
   Pick<ClusterView, "downNodes" | "unreachableNodes"> {
   const controller = controllerSettingsOf(snapshot.configurationStates);
-  const speakers = speakerSummaryOf(snapshot.pods, snapshot.speakerStatuses, controller);
+  const speakers = speakerSummaryOf(snapshot, controller);
   const withLiveKubelet = reportsWithLiveKubeletOf(snapshot.configurationStates);
   const reports = reportsOf(snapshot.speakerStatuses, withLiveKubelet);
   const notReady = snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name);
