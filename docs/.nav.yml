@@ -3,16 +3,14 @@ nav:
   - Home: README.md
   - Get started:
       - guides/try-the-playground.md
+      - guides/try-on-kind.md
       - guides/install.md
       - guides/install-on-k3s.md
       - guides/install-on-talos.md
       - guides/gitops.md
       - get-started.md
       - guides/platforms.md
-  - Switch from MetalLB:
-      - guides/migrate-from-metallb.md
-      - guides/migrate-with-gitops.md
-      - guides/migrate-step-by-step.md
+  - Switch from MetalLB: guides/migrate-from-metallb.md
   - Expose Services:
       - guides/assign-addresses.md
       - guides/share-an-ip.md

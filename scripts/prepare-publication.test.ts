@@ -103,15 +103,12 @@ describe("after the command", () => {
     expect(command).toContain("layer2Addresses");
   });
 
-  test.each(["README.md", "docs/guides/use-the-kubectl-plugin.md"])(
-    "%s leads with a download of the plugin",
-    (page) => {
-      const blocks = pageBlocks(read(root, page));
-      expect(blocks.find(({ text }) => /kubectl-herald|install-plugin/.test(text))?.text).toContain(
-        "https://github.com/Example-Org/herald/releases/latest/download/kubectl-herald_linux_amd64",
-      );
-    },
-  );
+  test("the plugin's guide leads with a download", () => {
+    const blocks = pageBlocks(read(root, "docs/guides/use-the-kubectl-plugin.md"));
+    expect(blocks.find(({ text }) => /kubectl-herald|install-plugin/.test(text))?.text).toContain(
+      "https://github.com/Example-Org/herald/releases/latest/download/kubectl-herald_linux_amd64",
+    );
+  });
 
   test("the README still has the command of the installation guide", () => {
     expect(installation(root, "README.md")).toBe(installation(root, INSTALL));
@@ -133,7 +130,8 @@ describe("after the command", () => {
     expect(read(root, "Dockerfile")).toContain(`org.opencontainers.image.source=${home} `);
   });
 
-  test("neither README needs a clone to install the chart", () => {
+  test("neither README nor the page for kind needs a clone to install the chart", () => {
+    expect(read(root, "docs/guides/try-on-kind.md")).not.toMatch(/docker build|charts\/herald/);
     expect(read(root, "README.md")).not.toMatch(/docker build|charts\/herald/);
     expect(read(root, "charts/herald/README.md")).not.toMatch(/[^/]docs\//);
   });

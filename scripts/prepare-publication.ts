@@ -33,20 +33,11 @@ type Change = readonly [today: string | RegExp, published: string];
  * many people read its source.
  */
 const README_CHANGES: readonly Change[] = [
+  ["Ubuntu, in a clone:", "Ubuntu:"],
+  [/^npm start /m, "git clone https://github.com/OWNER/herald.git && cd herald\n$&"],
   [
-    "Clone this repository, and run this command in it:\n\n```sh\n",
-    "```sh\ngit clone https://github.com/OWNER/herald.git\ncd herald\n",
-  ],
-  ["Docker with buildx, [kind]", "Docker, [kind]"],
-  ["`make demo` runs steps like these for you", "In a clone, `make demo` runs steps like these"],
-  ["a new shell in your clone", "a new shell"],
-  [
-    /docker build .*\nkind load .*\nhelm install herald charts\/herald/,
-    "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0",
-  ],
-  [
-    /Helm, Docker, and \[a registry\]\(.*?\)/,
-    "and Helm. If your cluster enforces the Pod Security Standards, " +
+    /kubectl, Helm, Docker, and \[a registry\]\(.*?\)/,
+    "Helm. If your cluster enforces the Pod Security Standards, " +
       "[label the namespace](docs/guides/install.md#configure-pod-security)",
   ],
   [
@@ -54,12 +45,6 @@ const README_CHANGES: readonly Change[] = [
     "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0 \\\n" +
       "  --namespace metallb-system --create-namespace --wait \\\n" +
       "  --set 'layer2Addresses={192.168.1.240-192.168.1.250}'",
-  ],
-  [
-    "To install the plugin, run `make install-plugin` in your clone.",
-    "To install the plugin on Linux, run:\n\n```sh\ncurl -fsSL https://github.com/OWNER/herald/" +
-      "releases/latest/download/kubectl-herald_linux_amd64.tar.gz |\n" +
-      "  sudo tar -xz --no-same-owner -C /usr/local/bin kubectl-herald\n```",
   ],
 ];
 

@@ -41,7 +41,7 @@ try {
 
 async function withHelm(addresses: readonly string[]): Promise<void> {
   const guide = migrationGuide(lab);
-  await measure("Helm", addresses, () => guide.run("Switch to Herald"));
+  await measure("Helm", addresses, () => guide.run("Switch in place"));
   await measure("Helm, the way back", addresses, () => guide.run("After a complete switch"));
   guide.close();
 }

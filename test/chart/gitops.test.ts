@@ -19,8 +19,10 @@ import {
 } from "./gitops-tools.ts";
 import { LocalTerminal, METALLB_ANNOUNCES, WITHOUT_PODS } from "./terminal.ts";
 
-const SWITCH_PAGE = "docs/guides/migrate-with-gitops.md";
-const WITH_HELM = "Switch with Flux or k3s";
+const SWITCH_PAGE = "docs/guides/migrate-from-metallb.md";
+const KEEP_THEIRS = "1. Keep MetalLB's speakers";
+const DELETE_THEIRS = "3. Delete MetalLB's speakers";
+const REVERT = "Revert the commits";
 const WITH_ARGO_CD = "Switch with Argo CD";
 const BLOCKS = ["docs/guides/gitops.md", SWITCH_PAGE].flatMap((page) =>
   pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")),
@@ -94,7 +96,8 @@ describe.each([
 describe("the switch from MetalLB", () => {
   test.each([FLUX, K3S])("and its way back keep the pool with $tool", async (tool) => {
     const pools = await installMetalLb(tool);
-    const [keepTheirs, deleteTheirs] = commandsBelow(WITH_HELM);
+    const [keepTheirs] = commandsBelow(KEEP_THEIRS);
+    const [deleteTheirs] = commandsBelow(DELETE_THEIRS);
 
     await shell.run(keepTheirs);
     await tool.sync(shell, REPOSITORY, tool.path);
@@ -137,8 +140,8 @@ describe("the switch from MetalLB", () => {
   test("can be canceled after a timeout in Flux, with or without remediation", async () => {
     const pools = await installMetalLb(FLUX);
     const speakers = await read("daemonsets", "uid");
-    const [keepTheirs] = commandsBelow(WITH_HELM);
-    const [, deleteOurs] = commandsBelow("Go back to MetalLB");
+    const [keepTheirs] = commandsBelow(KEEP_THEIRS);
+    const [, deleteOurs] = commandsBelow(REVERT);
 
     for (const remediation of ["{retries: 1}", "{}", "{retries: 1, strategy: uninstall}"]) {
       const commit = edited(REPOSITORY, (text) =>
@@ -200,7 +203,7 @@ async function installMetalLb(tool: Tool): Promise<string> {
 }
 
 async function goBack({ sync, path }: Tool): Promise<void> {
-  const [keepOurs, deleteOurs] = commandsBelow("Go back to MetalLB");
+  const [keepOurs, deleteOurs] = commandsBelow(REVERT);
   await shell.run(keepOurs);
   await sync(shell, WITH_METALLB, path);
   // No pod runs here, so no speaker of MetalLB has announced a Service.
@@ -219,7 +222,7 @@ function edited(repository: Repository, edit: (text: string) => string): Reposit
   return new Map([...repository].map(([file, text]) => [file, edit(text)]));
 }
 
-/** Returns the guide's commands under a heading: those before the Git commit, and those after. */
+/** Returns the guide's first two commands under a heading. A missing one fails. */
 function commandsBelow(heading: string): [string, string] {
   const [before = "false", after = "false"] = BLOCKS.filter(
     ({ language, headings }) => language === "sh" && headings.at(-1) === heading,

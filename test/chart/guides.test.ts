@@ -150,7 +150,7 @@ describe.each([
   });
 
   test("replaces the manifests and webhooks of MetalLB 0.13, also if they return", async () => {
-    const guide = open("migrate-step-by-step", { ...FROM_MANIFESTS, " --cascade=orphan": "" });
+    const guide = open("migrate-from-metallb", { ...FROM_MANIFESTS, " --cascade=orphan": "" });
     const manifests = readFileSync(join(oldestMetalLbManifests(), "metallb-native.yaml"), "utf8");
     const applyManifests = (): Promise<string> =>
       shell.run("kubectl apply --filename -", manifests);
@@ -168,7 +168,7 @@ describe.each([
     await shell.run("kubectl apply --filename -", CONTROL_PLANE_NODE);
     await startPodOf("daemonset/speaker");
     const advice = await guide.run("Before you begin");
-    expect(advice).toMatch(/MetalLB 0\.13\.9 in native mode.*migrate-step-by-step/s);
+    expect(advice).toMatch(/MetalLB 0\.13\.9 in native mode.*#switch-step-by-step/s);
     const [, value, file] = /write '(.*?)' into (\S*)/.exec(advice) ?? expect.fail(advice);
     await guide.run("Before you begin", () => `echo '${value}' >${file}`);
     await shell.run(`kubectl delete pods,nodes --all ${HERE}`);
@@ -222,7 +222,7 @@ describe.each([
       // Without a garbage collector, the DaemonSet would keep its finalizer.
       " --cascade=orphan": "",
     };
-    const guide = open("migrate-step-by-step", { ...replacements, ...METALLB_ANNOUNCES });
+    const guide = open("migrate-from-metallb", { ...replacements, ...METALLB_ANNOUNCES });
     await installMetalLbChart();
     const before = await objectsWith("app.kubernetes.io/instance=metallb");
 
@@ -236,14 +236,14 @@ describe.each([
     expect(await read("l2advertisements", ".items[*].metadata.name")).toBe("lan");
 
     // No pod runs here, so the real logs have no announcement, and the last step stops.
-    const lastStep = open("migrate-step-by-step", replacements).run("Undo the steps", (step) =>
+    const lastStep = open("migrate-from-metallb", replacements).run("Undo the steps", (step) =>
       step.includes("delete pods") ? step : "",
     );
     await expect(lastStep).rejects.toThrow(/^0$/m);
   });
 
   test("replaces MetalLB's manifests with frr-k8s after an attempt that was killed", async () => {
-    const guide = open("migrate-step-by-step", FROM_MANIFESTS);
+    const guide = open("migrate-from-metallb", FROM_MANIFESTS);
     const input = metalLbManifests().replaceAll("failurePolicy: Fail", "failurePolicy: Ignore");
     expect(await server.kubectl(["apply", "-f", "-"], { input })).toMatchObject({ code: 0 });
     await configureMetalLb();
@@ -277,7 +277,7 @@ describe.each([
       kubectl create service loadbalancer web --tcp=80 ${HERE}
       kubectl patch service web ${HERE} --subresource=status --patch '${status}'`);
 
-    const guide = open("migrate-step-by-step", {});
+    const guide = open("migrate-from-metallb", {});
     expect(
       await guide.run("Switch step by step", (step) => (step.includes("get pods") ? step : "")),
     ).toBe(`${NAMESPACE}/web 192.0.2.1 2001:db8::1 False NoPods\n`);

@@ -188,14 +188,16 @@ test("keeps frr-k8s while it has routers, and leads to the steps that work", asy
   };
   await openGuide(shell).run("1. Keep MetalLB's speakers");
 
-  await expectRefusal(/would delete frr-k8s.* follow \S*guides\/migrate-step-by-step\.md/);
+  await expectRefusal(
+    /would delete frr-k8s.* follow \S*guides\/migrate-from-metallb\.md#switch-step-by-step/,
+  );
   await writeFrrConfiguration("metallb-node1", [{ asn: 64512 }]);
   await writeFrrConfiguration("metallb-imports", [{ asn: 64512 }]);
   const unread = /Herald doesn't read .*: metallb-system\/metallb-imports\./;
   await expectRefusal(unread);
   expect([await objectsOf("metallb"), await objectsOf("herald")]).toEqual([objects, ""]);
 
-  const guide = new PageCommands(shell, "docs/guides/migrate-step-by-step.md", {
+  const guide = new PageCommands(shell, "docs/guides/migrate-from-metallb.md", {
     ...WITHOUT_PODS,
     ...METALLB_ANNOUNCES,
     " --wait": "",
@@ -228,7 +230,7 @@ test("gets all of Herald's CRDs if the release doesn't install them", async () =
   const resources = await usersResources();
 
   await guide.run("Replace the CRDs yourself");
-  await guide.run("Switch to Herald");
+  await guide.run("Switch in place");
   await shell.run("kubectl diff --server-side --filename charts/herald/definitions/");
   expect(await usersResources()).toBe(resources);
 });
@@ -290,7 +292,7 @@ test("has a way back after Helm has forgotten MetalLB's revision", async () => {
   await new Release(shell, "helm upgrade", DEFAULTS).deploy("metallb");
   await configure();
   const [objects, resources] = [await objectsOf("metallb"), await usersResources()];
-  await guide.run("Switch to Herald");
+  await guide.run("Switch in place");
   await shell.run(`helm upgrade metallb ${chart} ${HERE} --history-max 2`);
 
   const heralds = await objectsOf("herald");
@@ -332,7 +334,7 @@ test.each(HELMS)(
     const refusal = await guide.run("2. Change the chart").catch(String);
     expect([await objectsOf("metallb"), await objectsOf("herald")]).toEqual([objects, ""]);
     await shell.run(refusal.match(/^ {4}kubectl .*/gm)?.join("\n") ?? expect.fail(refusal));
-    await guide.run("Switch to Herald");
+    await guide.run("Switch in place");
     expect([await objectsOf("metallb"), await uids()]).toEqual(["", resources]);
 
     await guide.run("Find MetalLB's last revision");

@@ -1,4 +1,4 @@
-/** Runs the commands of the README's section "Try it on kind" in one shell. */
+/** Runs the commands of the page "Try it on kind", to which the README leads, in one shell. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
@@ -9,7 +9,7 @@ import { run } from "./cluster/docker.ts";
 import { heraldImage } from "./release.ts";
 
 /**
- * The name of the test's cluster. It differs from the README's, because the developer may have a
+ * The name of the test's cluster. It differs from the page's, because the developer may have a
  * cluster with that name.
  */
 const CLUSTER = "herald-readme";
@@ -18,12 +18,12 @@ kind load docker-image herald:${heraldVersion} --name ${CLUSTER}
 helm install herald charts/herald`;
 
 test("a reader who tries Herald on kind sees the MAC address change", async () => {
-  const script = pageBlocks(readFileSync(join(CHECKOUT, "README.md"), "utf8"))
-    .filter(({ headings, language }) => headings.includes("Try it on kind") && language === "sh")
+  const script = pageBlocks(readFileSync(join(CHECKOUT, "docs/guides/try-on-kind.md"), "utf8"))
+    .filter(({ language }) => language === "sh")
     .map(({ text }) => text)
     .join("")
     .replaceAll("--name herald", `--name ${CLUSTER}`)
-    // Test this checkout, also where the README installs a release.
+    // Test this checkout, also where the page installs a release.
     .replace(/^helm install herald oci:\S+ --version \S+/m, INSTALL_CHECKOUT)
     // Docker may have no internet access here. `make image` has built the same Dockerfile.
     .replace(/^docker build --tag (\S+) \.$/m, `docker load --input ${heraldImage()} | grep $1`);

@@ -77,7 +77,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     });
     expectServed(canceled);
 
-    expectServed(await observe("the switch", addresses, () => guide.run("Switch to Herald")));
+    expectServed(await observe("the switch", addresses, () => guide.run("Switch in place")));
     const reason = "--field-selector=reason=MetalLBSpeakersRun";
     assert.match(await lab.kubectl(["get", "events", "-A", reason]), /metallb-speaker/);
     await expectConversion(lab);
@@ -93,7 +93,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
   });
 
   test("are served through a switch step by step, and stay in an upgrade of Herald", async () => {
-    const guide = new PageCommands(lab, "docs/guides/migrate-step-by-step.md", {
+    const guide = new PageCommands(lab, "docs/guides/migrate-from-metallb.md", {
       "oci://REGISTRY/herald": "charts/herald",
     });
     onTestFinished(() => guide.close());
@@ -167,8 +167,8 @@ async function expectRefusals(lab: KindLab): Promise<void> {
 }
 
 /**
- * Follows a guide's way back to MetalLB. Its last command stops and prints 0 if MetalLB's speakers
- * have announced nothing yet. The guides then say to try again.
+ * Follows the guide's way back to MetalLB. Its last command stops and prints 0 if MetalLB's
+ * speakers have announced nothing yet. The guide then says to try again.
  */
 async function goBack(guide: PageCommands, heading: string): Promise<void> {
   try {

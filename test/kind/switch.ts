@@ -47,7 +47,7 @@ export interface ClientImpact {
 export const MISSING_IMAGE = "localhost:1/herald";
 
 /**
- * The commands of the guide "Migrate from MetalLB", adapted to the Helm release that
+ * The commands of the guide "Switch from MetalLB", adapted to the Helm release that
  * `serveWithMetalLb` installs. Call `close` on the result after use.
  *
  * @param image an image repository to install instead of the chart's default

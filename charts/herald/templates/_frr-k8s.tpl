@@ -34,7 +34,7 @@ MetalLB's speakers doesn't keep the routes. In layer 2 mode, it runs too, but ha
 {{- end -}}
 {{- end -}}
 
-{{- $guide := print (include "herald.pages" .) "guides/migrate-step-by-step.md" -}}
+{{- $guide := print (include "herald.pages" .) "guides/migrate-from-metallb.md#switch-step-by-step" -}}
 {{- with $own -}}
 {{- fail (printf "\n\nNothing was changed.\n\nHerald doesn't read FRRConfiguration resources, so these would stop working: %s.\nIf you need them, stay with MetalLB, and undo any steps of the switch that you have taken. Otherwise, delete them, and follow %s." (join ", " .) $guide) -}}
 {{- end -}}

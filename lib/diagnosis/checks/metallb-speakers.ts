@@ -59,7 +59,7 @@ export function metalLbSpeakersProblem(
       "MetalLB's can keep announcing a VIP after Herald has moved it.",
     nextStep:
       "If you are switching step by step, continue with " +
-      `${pageUrl("guides/migrate-step-by-step.md")}. ` +
+      `${pageUrl("guides/migrate-from-metallb.md#switch-step-by-step")}. ` +
       "Otherwise, delete MetalLB's DaemonSet to finish the switch.",
     command: shell`kubectl delete daemonset ${name} --namespace ${namespace}`,
   };

@@ -1,4 +1,4 @@
-/** Chooses the guide that fits a cluster, and names the steps that its installation adds. */
+/** Chooses the procedure that fits a cluster, and names the steps that its installation adds. */
 import { pageUrl } from "../../documentation.ts";
 import { isMetalLbSpeaker } from "../../kube/metallb-pods.ts";
 import type { KubeObject } from "../../kube/objects.ts";
@@ -8,9 +8,16 @@ import type { Installation } from "./installation.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 const RELEASE_ANNOTATION = "meta.helm.sh/release-name";
-const STEP_BY_STEP = "guides/migrate-step-by-step.md";
-const IN_GIT = "guides/migrate-with-gitops.md";
-const WITH_HELM = "guides/migrate-from-metallb.md";
+const GUIDE = "guides/migrate-from-metallb.md";
+
+/** The guide's section for each procedure. */
+const SECTIONS: Readonly<Record<Procedure["name"], string>> = {
+  Helm: "switch-in-place",
+  Flux: "switch-in-place",
+  k3s: "switch-in-place",
+  ArgoCD: "switch-with-argo-cd",
+  StepByStep: "switch-step-by-step",
+};
 
 /** How to switch this cluster. */
 export interface Procedure {
@@ -27,25 +34,24 @@ export interface SwitchInput {
   readonly surroundings: Surroundings;
 }
 
-/** The procedure of the guides for this cluster. */
+/** The procedure of the guide for this cluster. */
 export function procedureFor(input: SwitchInput): Procedure {
   const { snapshot, metalLb, surroundings } = input;
-  if (snapshot.bgpPeers.length > 0) return procedure("StepByStep", "You use BGP", STEP_BY_STEP);
+  if (snapshot.bgpPeers.length > 0) return procedure("StepByStep", "You use BGP");
   if (metalLb.release === undefined) {
-    return procedure("StepByStep", "MetalLB comes from plain manifests", STEP_BY_STEP);
+    return procedure("StepByStep", "MetalLB comes from plain manifests");
   }
   const speakers = speakersOf(input)?.metadata;
   if (speakers?.labels?.["helm.toolkit.fluxcd.io/name"] !== undefined) {
-    return procedure("Flux", "Flux installs MetalLB", `${IN_GIT}#switch-with-flux-or-k3s`);
+    return procedure("Flux", "Flux installs MetalLB");
   }
   if (surroundings.helmCharts.some(({ metadata }) => metadata.name === metalLb.release)) {
-    return procedure("k3s", "k3s installs MetalLB", `${IN_GIT}#switch-with-flux-or-k3s`);
+    return procedure("k3s", "k3s installs MetalLB");
   }
   if (speakers !== undefined && speakers.annotations?.[RELEASE_ANNOTATION] === undefined) {
-    const because = "A tool such as Argo CD applies MetalLB's chart";
-    return procedure("ArgoCD", because, `${IN_GIT}#switch-with-argo-cd`);
+    return procedure("ArgoCD", "A tool such as Argo CD applies MetalLB's chart");
   }
-  return procedure("Helm", `MetalLB is the Helm release "${metalLb.release}"`, WITH_HELM);
+  return procedure("Helm", `MetalLB is the Helm release "${metalLb.release}"`);
 }
 
 /** The DaemonSet of MetalLB's speakers. Undefined if it wasn't read. */
@@ -76,7 +82,7 @@ export function procedureSteps(input: SwitchInput, { name }: Procedure): Effect[
         "They would stay, and lack kinds and fields that Herald needs.",
       nextStep:
         "Just before you change the chart, replace them: " +
-        pageUrl(`${WITH_HELM}#replace-the-crds-yourself`),
+        pageUrl(`${GUIDE}#replace-the-crds-yourself`),
     },
   ];
 }
@@ -105,6 +111,6 @@ function valuesOfFlags({ snapshot, metalLb: { release, settings } }: SwitchInput
   ].flat();
 }
 
-function procedure(name: Procedure["name"], because: string, page: string): Procedure {
-  return { name, because, url: pageUrl(page) };
+function procedure(name: Procedure["name"], because: string): Procedure {
+  return { name, because, url: pageUrl(`${GUIDE}#${SECTIONS[name]}`) };
 }

@@ -34,7 +34,7 @@ const UNSET: readonly unknown[] = [undefined, null, false, 0, "", "0s"];
 
 const STATIC_ROUTE =
   "That can reset the BGP sessions, so add a static route first: " +
-  pageUrl("guides/migrate-step-by-step.md#keep-bgp-traffic-flowing");
+  pageUrl("guides/migrate-from-metallb.md#keep-bgp-traffic-flowing");
 
 /** One thing that MetalLB can't use. `what` is a noun phrase. */
 interface Unsupported extends Pick<Effect, "nextStep" | "command"> {
