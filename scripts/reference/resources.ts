@@ -71,8 +71,8 @@ export function resourceTables(): string {
             "",
             root.description ?? "",
             "",
-            "| Field | Type | Default | Meaning |",
-            "|---|---|---|---|",
+            "| Field | Type | Meaning |",
+            "|---|---|---|",
             ...rows,
           ].join("\n");
         }),
@@ -105,16 +105,18 @@ function fieldRows(path: string, schema: Schema, required: boolean): string[] {
 function row(path: string, schema: Schema, required: boolean): string {
   const text = schema.description ?? "";
   const isAddition = text.startsWith(ADDITION);
-  const rules = (schema["x-kubernetes-validations"] ?? []).map(({ message }) => `${message}.`);
+  // Only Herald writes a status, so its rules don't concern the reader.
+  const validations = path.startsWith("status") ? [] : (schema["x-kubernetes-validations"] ?? []);
+  const rules = validations.map(({ message }) => `${message}.`);
   const meaning = [
     isAddition ? text.slice(ADDITION.length) : text,
     ...(rules.length > 0 ? [`Rules: ${rules.join(" ")}`] : []),
   ]
     .join(" ")
     .replaceAll("|", "\\|");
-  const value = schema.default === undefined ? "" : `\`${JSON.stringify(schema.default)}\``;
+  const value = schema.default === undefined ? "" : `, default \`${JSON.stringify(schema.default)}\``;
   const marks = (required ? " \\*" : "") + (isAddition ? " **+**" : "");
-  return `| \`${path}\`${marks} | ${typeText(schema)} | ${value} | ${meaning} |`;
+  return `| \`${path}\`${marks} | ${typeText(schema)}${value} | ${meaning} |`;
 }
 
 function typeText(schema: Schema): string {
