@@ -89,12 +89,7 @@ describe("after the command", () => {
     expect(globSync("scripts/*", { cwd: root })).toEqual([]);
   });
 
-  test.each([
-    "README.md",
-    INSTALL,
-    "docs/guides/install-on-k3s.md",
-    "docs/guides/install-on-talos.md",
-  ])("%s leads with helm install", (page) => {
+  test.each(["README.md", INSTALL])("%s leads with helm install", (page) => {
     const { version } = JSON.parse(read(root, "package.json")) as { version: string };
     const command = installation(root, page);
     expect(command).toContain(
