@@ -114,7 +114,8 @@ function row(path: string, schema: Schema, required: boolean): string {
   ]
     .join(" ")
     .replaceAll("|", "\\|");
-  const value = schema.default === undefined ? "" : `, default \`${JSON.stringify(schema.default)}\``;
+  const value =
+    schema.default === undefined ? "" : `, default \`${JSON.stringify(schema.default)}\``;
   const marks = (required ? " \\*" : "") + (isAddition ? " **+**" : "");
   return `| \`${path}\`${marks} | ${typeText(schema)}${value} | ${meaning} |`;
 }
