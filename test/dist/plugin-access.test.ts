@@ -103,9 +103,10 @@ describe.each([
     expect(await runStatus(user, cluster, ["--throw-deprecation"])).toContain(EMPTY_CLUSTER);
   });
 
-  test("a proxy that is down gives its error", async () => {
-    const cluster = { "proxy-url": `${scheme}://127.0.0.1:1` };
-    expect(await runStatus(user, cluster)).toContain("ECONNREFUSED");
+  test("a proxy that is down is named with its error, but without its password", async () => {
+    const output = await runStatus(user, { "proxy-url": `${scheme}://me:secret@127.0.0.1:1` });
+    expect(output).toMatch(/through the proxy 127\.0\.0\.1:1: .*ECONNREFUSED/);
+    expect(output).not.toContain("secret");
   });
 });
 

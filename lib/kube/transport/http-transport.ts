@@ -123,9 +123,12 @@ export class HttpTransport {
     for (const manager of this.#managers) manager.close(new Error("the client is closed"));
   }
 
-  /** The server's address, for messages. Undefined before the first request. */
+  /** The server and its proxy, for messages. Undefined before the first request. */
   get server(): string | undefined {
-    return this.#loaded?.target.server.origin;
+    const origin = this.#loaded?.target.server.origin;
+    // Only the host, because the URL can have a password.
+    const proxy = URL.parse(this.#options.kubeConfig.getCurrentCluster()?.proxyUrl ?? "")?.host;
+    return origin && proxy ? `${origin} through the proxy ${proxy}` : origin;
   }
 
   async #send<R>(request: HttpRequest, read: (response: HttpResponse) => Promise<R>): Promise<R> {
