@@ -33,7 +33,7 @@ type Change = readonly [today: string | RegExp, published: string];
  * many people read its source.
  */
 const README_CHANGES: readonly Change[] = [
-  ["Ubuntu, in a clone:", "Ubuntu:"],
+  ["or later, in a clone:", "or later:"],
   [/^npm start /m, "git clone https://github.com/OWNER/herald.git && cd herald\n$&"],
   [
     /kubectl, Helm, Docker, and \[a registry\]\(.*?\)/,
