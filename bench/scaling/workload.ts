@@ -4,10 +4,10 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import pLimit from "p-limit";
 import { CLIENT_HOST } from "../../lab/cluster/hosts.ts";
 import type { ApiObject } from "../../lab/kubelet/api.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
-import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
 import { ASN } from "./router.ts";
 import { PORT, type Testbed } from "./testbed.ts";
 
@@ -282,6 +282,6 @@ function indexes(from: number, to: number): number[] {
 }
 
 async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  const limiter = new RequestLimiter(IN_FLIGHT);
-  await Promise.all(items.map((item) => limiter.run(() => work(item))));
+  const limit = pLimit(IN_FLIGHT);
+  await limit.map(items, (item) => work(item));
 }

@@ -5,6 +5,7 @@
  *
  * The chart's policy, templates/controller/pod-policy.yaml, allows only the changes made here.
  */
+import pLimit from "p-limit";
 import {
   isConflict,
   isForbidden,
@@ -14,7 +15,6 @@ import {
   undefinedIfNotFound,
 } from "../../lib/kube/client.ts";
 import { namespacedNameOf, type Pod, pods } from "../../lib/kube/objects.ts";
-import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
 import type { PodOnNode } from "./pod-selection.ts";
 
 /** The reason in the condition Ready of a pod that Herald marks as not ready, and in its event. */
@@ -142,9 +142,9 @@ export async function forEachPod(
   endpoints: readonly PodOnNode[],
   visit: (endpoint: PodOnNode) => Promise<void>,
 ): Promise<unknown[]> {
-  const limiter = new RequestLimiter(CONCURRENCY);
+  const limit = pLimit(CONCURRENCY);
   const results = await Promise.allSettled(
-    endpoints.map((endpoint) => limiter.run(() => visit(endpoint))),
+    endpoints.map((endpoint) => limit(() => visit(endpoint))),
   );
   return results.flatMap((each): unknown[] => (each.status === "rejected" ? [each.reason] : []));
 }
