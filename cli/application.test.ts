@@ -76,6 +76,9 @@ describe("kubectl herald status", () => {
     expect((await herald("status", { ...UNREADY, services: [young] })).out).toMatch(
       /^No problems found\. 1 of 1 Service is starting, and 3 of 3/,
     );
+    expect((await herald("doctor", { ...UNREADY, services: [young] })).out).toContain(
+      "NOT TESTED  default/web, because no pod is ready yet.",
+    );
   });
 
   test("writes the same data as JSON and YAML", async () => {
@@ -430,6 +433,10 @@ describe("kubectl herald explain", () => {
 
   test.each([
     ["other -n shop", /^There is no Service shop\/other\./],
+    ["10.0.0.1:80", /^10\.0\.0\.1:80 is neither an IP address nor a Service's name\./],
+    ["10.0.0.1/32", /is neither an IP address/],
+    ["10.0.0.01", /is neither an IP address/],
+    ["2001:db8::g", /is neither an IP address/],
     ["internal", /^default\/internal has the type ClusterIP\./],
     [
       "foreign",

@@ -19,6 +19,9 @@ import { serviceNames } from "../input/completions.ts";
 import { commandLinesFor } from "../output/cluster-commands.ts";
 import { type Cluster, nameCluster } from "./open-cluster.ts";
 
+/** No name of a Service or a namespace has a dot or a colon. */
+const RESEMBLES_ADDRESS = /^\d+\.|:/;
+
 /** The positional argument that names a Service. Like kubectl, it accepts the prefix "svc/". */
 export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
   parse: (text) => text.replace(/^(svc|services?)\//, "").replace(/^\[(.+)\]$/, "$1"),
@@ -37,6 +40,12 @@ export function findServices(argument: string, cluster: Cluster): string[] {
   const { flags, namespace, view } = cluster;
   const ip = tryParseIpAddress(argument);
   if (ip !== undefined) return findByAddress(ip, view);
+  if (RESEMBLES_ADDRESS.test(argument)) {
+    throw new CliError(
+      `${argument} is neither an IP address nor a Service's name. ` +
+        "Write an IP without a port, a prefix length, or leading zeros.",
+    );
+  }
   const key = argument.includes("/") ? argument : `${namespace}/${argument}`;
   const namesakes = [...view.services.keys()].filter((each) => each.endsWith(`/${argument}`));
   if (flags.allNamespaces && namesakes.length > 0) return namesakes;
