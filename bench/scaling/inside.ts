@@ -5,7 +5,7 @@ import { listOption } from "../options.ts";
 import { figureOf, type FigureKey, type Product, PRODUCTS } from "./figures.ts";
 import { Router } from "./router.ts";
 import { Testbed } from "./testbed.ts";
-import { Trial } from "./trial.ts";
+import { RUNS, Trial } from "./trial.ts";
 import {
   assignPlainly,
   createBasics,
@@ -53,6 +53,9 @@ for (const [index, size] of sizes.entries()) {
   await createServices(testbed, services, sizes[index - 1]);
   await testbed.backUp();
   if (runs("layer2")) for (const product of products) await measure(product, services);
+  if (runs("new") && index === 0) {
+    for (const product of products) await measureNewServices(product, services);
+  }
   if (runs("bgp")) for (const product of products) await measureBgp(product, services);
   if (runs("costs") && size === PLAIN_SIZE) await measurePlainProgram(services);
 }
@@ -64,8 +67,16 @@ async function measure(product: Product, services: ServiceGroup): Promise<void> 
   if (runs("costs") && runs("churn")) await trial.churn();
   if (runs("power")) await trial.cutPower();
   if (runs("costs") && runs("restart")) await trial.restartController();
-  if (runs("new") && services.count === sizes[0]) await trial.addServices();
   await trial.stop();
+}
+
+async function measureNewServices(product: Product, services: ServiceGroup): Promise<void> {
+  for (let run = 0; run < RUNS; run++) {
+    const trial = await prepare(product, services);
+    await trial.startUntimed();
+    await trial.addServices(runs("costs") && run === 0);
+    await trial.stop();
+  }
 }
 
 async function measureBgp(product: Product, services: ServiceGroup): Promise<void> {
@@ -73,8 +84,12 @@ async function measureBgp(product: Product, services: ServiceGroup): Promise<voi
   await useBgp(testbed);
   await assignPlainly(testbed, services);
   const router = await Router.start(testbed);
-  await trial.startWithBgp(router);
-  if (services === LOCAL_SERVICES) await trial.removePods(router);
+  if (services === LOCAL_SERVICES) {
+    await trial.startUntimed();
+    await trial.removePods(router);
+  } else {
+    await trial.startWithBgp(router);
+  }
   await trial.stop();
   await router.stop();
 }
@@ -84,11 +99,9 @@ async function prepare(product: Product, services: ServiceGroup): Promise<Trial>
   console.log(`starting ${product}`);
   await testbed.restore();
   await createPools(testbed, services);
-  return new Trial(testbed, product, services, (role, quantity, value) => {
-    // With these Services, the start only prepares the measurement.
-    if (services === LOCAL_SERVICES && quantity === "routed") return;
-    report({ product, size: services.count, role, quantity }, value);
-  });
+  return new Trial(testbed, product, services, (role, quantity, value) =>
+    report({ product, size: services.count, role, quantity }, value),
+  );
 }
 
 async function measurePlainProgram(services: ServiceGroup): Promise<void> {

@@ -6,6 +6,7 @@
  *
  * - `--sizes=100,1000,5000`: the numbers of LoadBalancer Services.
  * - `--only=herald` or `--only=metallb`.
+ * - `--runs=3`: how often each time of the speakers is measured.
  * - `--nodes=3`: the number of speakers.
  * - `--node-options=--cpu-prof,--cpu-prof-dir=/tmp/profiles`: for Herald's programs.
  * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `new`, `bgp`, or

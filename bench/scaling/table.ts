@@ -20,7 +20,7 @@ const TIMES: readonly (readonly [string, Key])[] = [
   ["A pod is gone, until its route ends", { role: "speaker", quantity: "withdrawn", size: 1000 }],
 ];
 
-const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle", "change", "requests"];
+const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle", "change"];
 
 function bothSizes(title: string, role: Key["role"], quantity: Quantity): [string, Key][] {
   return [1000, 5000].map((size) => [title.replace("N", round(size)), { role, quantity, size }]);

@@ -8,6 +8,7 @@ import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { poll } from "../../lab/poll.ts";
 import { cpuSecondsOf } from "../cpu-time.ts";
 import { memoryOf } from "../process-memory.ts";
+import { wantedRuns } from "../samples.ts";
 import { untilAllAnswer } from "./arp-client.ts";
 import { isWrite, summarize } from "./audit-log.ts";
 import type { Product, Quantity, Role } from "./figures.ts";
@@ -40,6 +41,10 @@ const TERMINATING = 200;
 const REMOVALS = 20;
 const POWER_FAILURE_MS = 3_000;
 const TIMEOUT_MS = 600_000;
+const RESOURCES = `/apis/metallb.io/v1beta1/namespaces/${HERALD_NAMESPACE}`;
+
+/** How often each time of the speakers is measured. The results keep the median. */
+export const RUNS = wantedRuns(3);
 
 /** Records one measured value for a kind of process. */
 export type Report = (role: Role, quantity: Quantity, value: number) => void;
@@ -53,6 +58,8 @@ export class Trial {
   readonly #standbys: readonly Program[];
   readonly #speakers: readonly Program[];
   readonly #running = new Set<Program>();
+  /** When the program of each name was last started (Unix milliseconds). */
+  readonly #startedAt = new Map<string, number>();
 
   constructor(testbed: Testbed, product: Product, services: ServiceGroup, report: Report) {
     this.#testbed = testbed;
@@ -73,14 +80,21 @@ export class Trial {
     const assignedAt = await this.#untilAssigned(this.#services, begin);
     this.#report("controller", "assigned", (assignedAt - begin) / 1000);
     await this.#untilQuiet();
-    await this.#timeSpeakers("answering", () => this.#untilAllAnswer());
+    await this.#timeStarts("answering", "servicel2statuses", () => this.#untilAllAnswer());
+  }
+
+  /** Starts all programs at once, for a measurement that doesn't concern their start. */
+  async startUntimed(): Promise<void> {
+    await this.#startController();
+    this.#launch([...this.#standbys, ...this.#speakers]);
   }
 
   /** Starts the programs on Services that have addresses, and times the arrival of the routes. */
   async startWithBgp(router: Router): Promise<void> {
     await this.#startController();
     await this.#untilQuiet();
-    await this.#timeSpeakers("routed", () => router.untilPrefixes(this.#services.count));
+    const untilRouted = (): Promise<number> => router.untilPrefixes(this.#services.count);
+    await this.#timeStarts("routed", "servicebgpstatuses", untilRouted);
   }
 
   /**
@@ -88,27 +102,33 @@ export class Trial {
    * Measures the longest time from the change of the EndpointSlice until the router has no route.
    */
   async removePods(router: Router): Promise<void> {
+    await router.untilPrefixes(this.#services.count);
     await this.#untilQuiet(SHORT_QUIET_MS);
     const vips = vipsOf(this.#services);
     const stride = this.#services.count / TERMINATING;
     for (let index = 0; index < vips.length; index += stride) {
       await endPods(this.#testbed, this.#services, index, "terminating");
     }
-    let longestMs = 0;
-    for (let index = 1; index < REMOVALS * stride; index += stride) {
-      await endPods(this.#testbed, this.#services, index, "gone");
-      const begin = Date.now();
-      longestMs = Math.max(longestMs, (await router.untilWithdrawn(vips[index] ?? "")) - begin);
+    for (let run = 0; run < RUNS; run++) {
+      let longestMs = 0;
+      for (let count = 0; count < REMOVALS; count++) {
+        const index = 1 + (run * REMOVALS + count) * stride;
+        await endPods(this.#testbed, this.#services, index, "gone");
+        const begin = Date.now();
+        longestMs = Math.max(longestMs, (await router.untilWithdrawn(vips[index] ?? "")) - begin);
+      }
+      this.#report("speaker", "withdrawn", longestMs / 1000);
     }
-    this.#report("speaker", "withdrawn", longestMs / 1000);
   }
 
   /** Kills all speakers when their statuses are written, and times their next start. */
   async cutPower(): Promise<void> {
     await this.#untilStatuses(this.#services.count);
-    await this.#stop(this.#speakers, 0);
-    await sleep(POWER_FAILURE_MS);
-    await this.#timeSpeakers("answeringAgain", () => this.#untilAllAnswer());
+    for (let run = 0; run < RUNS; run++) {
+      await this.#stop(this.#speakers, 0);
+      await sleep(POWER_FAILURE_MS);
+      await this.#timeSpeakers("answeringAgain", () => this.#untilAllAnswer());
+    }
   }
 
   /** Measures what the start has cost when every status is written, and then the idle cost. */
@@ -137,22 +157,34 @@ export class Trial {
     await this.#reportCpu("change", 1000 / CHANGES, replaceIn(this.#services));
   }
 
-  /** Creates Services as fast as the API server allows. Times count from the first creation. */
-  async addServices(): Promise<void> {
+  /**
+   * Creates Services as fast as the API server allows. Times count from the first creation.
+   *
+   * @param withCosts whether to wait for all writes, and to measure their cost
+   */
+  async addServices(withCosts: boolean): Promise<void> {
+    await this.#untilStatuses(this.#services.count);
+    await this.#untilQuiet(SHORT_QUIET_MS);
+    if (!withCosts) return this.#timeNewServices();
     const begin = Date.now();
     await this.#reportCpu("newCpu", 1, async () => {
-      const [createdAt, assignedAt, answeredAt] = await Promise.all([
-        createServices(this.#testbed, NEW_SERVICES).then(Date.now),
-        this.#untilAssigned(NEW_SERVICES, begin),
-        untilAllAnswer(this.#testbed, vipsOf(NEW_SERVICES)),
-      ]);
-      this.#report("controller", "newCreated", (createdAt - begin) / 1000);
-      this.#report("controller", "newAssigned", (assignedAt - begin) / 1000);
-      this.#report("speaker", "newAnswering", (answeredAt - begin) / 1000);
+      await this.#timeNewServices();
       await this.#untilQuiet();
     });
     await this.#reportRequests("newRequests", begin);
     await this.#untilStatuses(this.#services.count + NEW_SERVICES.count);
+  }
+
+  async #timeNewServices(): Promise<void> {
+    const begin = Date.now();
+    const [createdAt, assignedAt, answeredAt] = await Promise.all([
+      createServices(this.#testbed, NEW_SERVICES).then(Date.now),
+      this.#untilAssigned(NEW_SERVICES, begin),
+      untilAllAnswer(this.#testbed, vipsOf(NEW_SERVICES)),
+    ]);
+    this.#report("controller", "newCreated", (createdAt - begin) / 1000);
+    this.#report("controller", "newAssigned", (assignedAt - begin) / 1000);
+    this.#report("speaker", "newAnswering", (answeredAt - begin) / 1000);
   }
 
   /** Restarts the controller, which finds nothing to change, and measures its CPU time. */
@@ -176,6 +208,22 @@ export class Trial {
     return this.#launch([this.#controller]);
   }
 
+  /** Times several first starts. Before each, the speakers and their statuses of `plural` go. */
+  async #timeStarts(
+    quantity: Quantity,
+    plural: string,
+    done: () => Promise<number>,
+  ): Promise<void> {
+    for (let run = 0; run < RUNS; run++) {
+      if (run > 0) {
+        await this.#stop(this.#speakers, 0);
+        await this.#testbed.api.call("DELETE", `${RESOURCES}/${plural}`);
+        await this.#untilQuiet(SHORT_QUIET_MS);
+      }
+      await this.#timeSpeakers(quantity, done);
+    }
+  }
+
   /** Starts the standby and then the speakers, and reports how long they need until `done`. */
   async #timeSpeakers(quantity: Quantity, done: () => Promise<number>): Promise<void> {
     this.#launch(this.#standbys.filter((standby) => !this.#running.has(standby)));
@@ -194,6 +242,7 @@ export class Trial {
     for (const program of programs) {
       program.start();
       this.#running.add(program);
+      this.#startedAt.set(program.name, begin);
     }
     return begin;
   }
@@ -252,9 +301,8 @@ export class Trial {
 
   /** Waits until at least `count` ServiceL2Statuses name a node. */
   async #untilStatuses(count: number): Promise<void> {
-    const path = `/apis/metallb.io/v1beta1/namespaces/${HERALD_NAMESPACE}/servicel2statuses`;
     const areWritten = async (): Promise<boolean> => {
-      const list = await this.#testbed.api.call("GET", path);
+      const list = await this.#testbed.api.call("GET", `${RESOURCES}/servicel2statuses`);
       const { items } = list as { items: { status?: { node?: string } }[] };
       return items.filter(({ status }) => status?.node !== undefined).length >= count;
     };
@@ -268,7 +316,9 @@ export class Trial {
   }
 
   async #reportRequests(quantity: Quantity, since: number): Promise<void> {
-    const requests = Map.groupBy(await this.#testbed.audit.since(since), ({ account }) => account);
+    const all = await this.#testbed.audit.since(since);
+    const ofRunning = all.filter(({ account, at }) => at >= (this.#startedAt.get(account) ?? 0));
+    const requests = Map.groupBy(ofRunning, ({ account }) => account);
     for (const [account, own] of requests) console.log(`${account}: ${summarize(own)}`);
     this.#reportEach(quantity, ({ name }) => requests.get(name)?.length ?? 0);
   }
