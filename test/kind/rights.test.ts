@@ -16,6 +16,7 @@ import {
   l2StatusesOf,
 } from "../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../lab/resources.ts";
+import { apiVersionOf, speakerStatuses } from "../../lib/kube/objects.ts";
 import { fileOfGuide, Frr, whyNoRouters } from "../lab/bgp/routers.ts";
 import { app } from "../lab/walkthrough/manifests.ts";
 import {
@@ -92,6 +93,22 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
       [],
     );
     assert.deepEqual(await filterByDecision(lab, true, CONTROLLER, DENIED_TO_BOTH), []);
+  });
+
+  test("lets the controller delete the SpeakerStatus of a node that is gone", async () => {
+    const metadata = { name: "former-node", namespace: HERALD_NAMESPACE };
+    await lab.apply(
+      JSON.stringify({
+        apiVersion: apiVersionOf(speakerStatuses),
+        kind: "SpeakerStatus",
+        metadata,
+      }),
+    );
+    const list = ["get", "speakerstatuses", "-n", HERALD_NAMESPACE, "-o", "name"];
+    await eventually(async () => assert.doesNotMatch(await lab.kubectl(list), /former-node/), {
+      ...BUDGET,
+      what: "the deletion of the SpeakerStatus",
+    });
   });
 
   test("hides the membership key from a user who can view Herald's namespace", async () => {
