@@ -3,7 +3,7 @@ import type { Figure } from "../figure.ts";
 import { type Product, PRODUCTS, QUANTITIES, type Role, sizesOf, valueOf } from "./figures.ts";
 
 const ROWS = ["speaker", "controller"] as const;
-const COLUMNS = ["memory", "start", "change"] as const;
+const COLUMNS = ["memory", "start", "idle"] as const;
 const COLORS: Readonly<Record<Product, string>> = { Herald: "#58a6ff", MetalLB: "#f0883e" };
 
 /** Sizes in pixels. A cell contains a chart with its title and its axes. */

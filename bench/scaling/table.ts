@@ -5,7 +5,7 @@ import { type FigureKey, PRODUCTS, QUANTITIES, type Quantity, valueOf } from "./
 
 type Key = Omit<FigureKey, "product">;
 
-const SIZES = [100, 1000, 5000];
+const SIZES = [1000, 5000];
 
 /** The rows of the table of times. Each has one number of Services. */
 const TIMES: readonly (readonly [string, Key])[] = [
@@ -20,10 +20,10 @@ const TIMES: readonly (readonly [string, Key])[] = [
   ["A pod is gone, until its route ends", { role: "speaker", quantity: "withdrawn", size: 1000 }],
 ];
 
-const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle", "change"];
+const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle"];
 
 function bothSizes(title: string, role: Key["role"], quantity: Quantity): [string, Key][] {
-  return [1000, 5000].map((size) => [title.replace("N", round(size)), { role, quantity, size }]);
+  return SIZES.map((size) => [title.replace("N", round(size)), { role, quantity, size }]);
 }
 
 /** How long Herald and MetalLB take, and Herald's time as a share of MetalLB's. */
