@@ -83,8 +83,8 @@ function chart(figures: readonly Figure[], role: Role, quantity: (typeof COLUMNS
     return `<g fill="${COLORS[product]}">${line}${dots.join("")}</g>`;
   });
   const { title, unit } = QUANTITIES[quantity];
-  const shortTitle = title.replace("CPU time per", "CPU per").replace("endpoint ", "");
-  const heading = `<text x="20" y="28">${role}: ${shortTitle} (${unit})</text>`;
+
+  const heading = `<text x="20" y="28">${role}: ${title} (${unit})</text>`;
   return [heading, ...yTicks, ...xTicks, ...lines].join("\n");
 }
 
