@@ -94,6 +94,12 @@ const TABLES: Readonly<Record<string, [string, (figures: readonly Published[]) =
   size: ["size", sizeTable],
 };
 
+/** The tables of one benchmark, whether or not a page shows them. */
+export function tablesOf(name: string, published: readonly Published[]): string[] {
+  const figures = published.filter(({ bench }) => bench === name);
+  return Object.values(TABLES).flatMap(([bench, table]) => (bench === name ? table(figures) : []));
+}
+
 /**
  * The page with all its marked tables written anew.
  *
