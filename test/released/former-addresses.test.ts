@@ -9,10 +9,17 @@ import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { readSamples } from "./samples.ts";
 
-const { serviceOnReplacement, serviceWithoutAddress, serviceWithGainedAddress } =
-  readSamples<
-    Record<"serviceOnReplacement" | "serviceWithoutAddress" | "serviceWithGainedAddress", Service>
-  >("next/objects.yaml");
+const {
+  serviceOnReplacement,
+  serviceWithoutAddress,
+  serviceWithGainedAddress,
+  serviceWithRefusedRequest,
+} = readSamples<
+  Record<
+    `service${"OnReplacement" | "WithoutAddress" | "WithGainedAddress" | "WithRefusedRequest"}`,
+    Service
+  >
+>("0.1.0+claims/objects.yaml");
 
 test("reads the former addresses of a Service that has a replacement", () => {
   expect(originOf(serviceOnReplacement)).toBe("assigned");
@@ -33,4 +40,13 @@ test("reads a gained address beside a former one", () => {
   expect(gainedAddressOf(serviceWithGainedAddress)).toBe("2001:db8::1");
   expect(originOf(serviceWithGainedAddress)).toBe("assigned");
   expect(recordedFormerOf(serviceWithGainedAddress)).toMatchObject({ pool: "main" });
+});
+
+test("reads a former address before the one that a Service keeps", () => {
+  expect(originOf(serviceWithRefusedRequest)).toBe("kept");
+  expect(recordedFormerOf(serviceWithRefusedRequest)).toEqual({
+    addresses: [parseIpAddress("192.0.2.10")],
+    pool: "main",
+    until: Date.UTC(2026, 0, 1, 1),
+  });
 });

@@ -3,7 +3,8 @@
  * two versions read each other's. So if a test with a sample fails, change the code, not the
  * sample.
  *
- * Each release has a directory. The fields that are new since the last release are in `next/`.
+ * Each release has a directory with what it adds. 0.1.0 has two, because its later builds also
+ * store claims on former IPs. The fields that are new since the last release are in `next/`.
  */
 
 import { globSync, readFileSync } from "node:fs";

@@ -7,7 +7,7 @@ import { keyOfReport, reportsWithLiveKubeletOf } from "../../lib/status/down-nod
 import { leaderStatus, routeStatus, sessionStatus } from "../../lib/status/parse-statuses.ts";
 import { refusedServicesOf } from "../../lib/status/refused-services.ts";
 import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
-import { type SpeakerStatus, speakerStatusOf } from "../../lib/status/speaker-status.ts";
+import { type SpeakerStatus, speakerStatusOf, writerOf } from "../../lib/status/speaker-status.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
 import { readSamples, readSamplesOfAllVersions } from "./samples.ts";
 
@@ -124,6 +124,28 @@ test("reads a SpeakerStatus of 0.1.0", () => {
     moves: [{ at: since, from: "node2", reason: "LeaderDead", services: [service] }],
   };
   expect(speakerStatusOf(sample("speakerstatus"))).toEqual(expected);
+});
+
+test("reads what the later builds of 0.1.0 add to a SpeakerStatus", () => {
+  const expected: SpeakerStatus = {
+    interfaces: [
+      {
+        name: "eth1",
+        addresses: ["192.0.2.1/24", "2001:db8::1/64"],
+        hasIpv6: true,
+        isSecondary: true,
+      },
+      { name: "br0", addresses: [], isHostOnly: true },
+    ],
+    otherNodeAddresses: ["192.0.2.2", "2001:db8::2"],
+    checkedAddresses: ["2001:db8::10"],
+  };
+  const { speakerStatus } = readSamples<{ speakerStatus: CustomResource }>(
+    "0.1.0+claims/objects.yaml",
+  );
+  const status = readSamples<Record<string, object>>("0.1.0+claims/statuses.yaml")["speakerstatus"];
+  expect(speakerStatusOf({ ...speakerStatus, status })).toEqual(expected);
+  expect(writerOf(speakerStatus)).toBe("0b7d2c1e-6f3a-4c58-9d14-2a8e5b7c9f01");
 });
 
 test("reads a ConfigurationState and a pool's condition of 0.1.0", () => {

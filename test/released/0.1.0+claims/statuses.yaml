@@ -1,4 +1,4 @@
-# The fields of statuses that are new since the last release, written by hand.
+# The fields of statuses that the later builds of 0.1.0 add.
 speakerstatus:
   interfaces:
     - { name: eth1, addresses: [192.0.2.1/24, "2001:db8::1/64"], hasIpv6: true, isSecondary: true }
