@@ -40,15 +40,16 @@ const LAYERS: Record<string, string[][]> = {
     ["output/", "page/model/"],
     ["input/"],
     ["context.ts"],
-  ],
-  lib: [
     ["diagnosis/summary/"],
     ["diagnosis/checks/"],
     ["diagnosis/switch/"],
-    ["diagnosis/prediction/"],
+    ["diagnosis/change/"],
     ["diagnosis/reports/"],
-    ["diagnosis/planning/"],
+    ["diagnosis/serving/"],
     ["diagnosis/view/"],
+  ],
+  lib: [
+    ["diagnosis/metallb-speakers.ts"],
     ["diagnosis/reachability/"],
     ["diagnosis/cluster/"],
     ["diagnosis/"],
@@ -99,6 +100,7 @@ const SYSTEM: Ban = {
 };
 
 const PURE = [
+  "cli/diagnosis/",
   "lib/allocator/",
   "lib/assignment/",
   "lib/config/",

@@ -3,7 +3,6 @@
  * node of the Services for a while.
  */
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
-import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { isUnanswered } from "../../lib/kube/client.ts";
 import { serviceL2Statuses, services as serviceType, splitKey } from "../../lib/kube/objects.ts";
@@ -11,6 +10,7 @@ import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus } from "../../lib/status/parse-statuses.ts";
 import { listOf } from "../../lib/wording.ts";
 import { type CliContext, CliError } from "../context.ts";
+import { unpinCommand } from "../diagnosis/serving/pins.ts";
 import type { Block } from "../output/blocks.ts";
 import { commandLinesFor } from "../output/cluster-commands.ts";
 import { note, renderFor } from "../output/print.ts";

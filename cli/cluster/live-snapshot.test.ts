@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { resource, snapshotWith } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
-import { explainCluster } from "../../lib/diagnosis/summary/report-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { endpointSlices, type KubeObject } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { explainCluster } from "../diagnosis/summary/report-fake.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
 
 test("follows the cluster, and notices when the API server doesn't answer", async () => {

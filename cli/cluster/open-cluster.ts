@@ -1,7 +1,8 @@
 /** Connects to the cluster that the flags name, and reads it once or watches it. */
-import { type ClusterView, viewOf } from "../../lib/diagnosis/view/cluster-view.ts";
+
 import { sleep } from "../../lib/runtime/clock.ts";
 import type { CliContext, Connection } from "../context.ts";
+import { type ClusterView, viewOf } from "../diagnosis/view/cluster-view.ts";
 import type { ClusterFlags } from "../input/cluster-flags.ts";
 import { toned } from "../output/blocks.ts";
 import { note, withProgress } from "../output/print.ts";

@@ -1,6 +1,5 @@
 /** Reads a cluster for a switch from MetalLB or back to it, whichever of the two runs. */
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import type { Surroundings } from "../../lib/diagnosis/switch/surroundings.ts";
 import {
   isForbidden,
   isNotFound,
@@ -21,6 +20,7 @@ import {
 import { DEFAULT_NAMESPACE } from "../../lib/kube/own-namespace.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 import { CliError } from "../context.ts";
+import type { Surroundings } from "../diagnosis/switch/surroundings.ts";
 import {
   findNamespace,
   OnlyMetalLb,

@@ -1,9 +1,6 @@
 /** Which Services the user means: by an argument, or by the flags -n, -A, and -l. */
 import type { TypedPositionalParameter } from "@stricli/core";
 import { isAbout } from "../../lib/diagnosis/problem.ts";
-import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
-import { explainUnmanagedService } from "../../lib/diagnosis/view/unmanaged-service.ts";
 import { keyOf, services } from "../../lib/kube/objects.ts";
 import {
   formatIpAddress,
@@ -14,6 +11,9 @@ import {
 import { parseIngress } from "../../lib/placement/service-pool.ts";
 import { listOf } from "../../lib/wording.ts";
 import { type CliContext, CliError } from "../context.ts";
+import { reportOf } from "../diagnosis/summary/cluster-report.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
+import { explainUnmanagedService } from "../diagnosis/view/unmanaged-service.ts";
 import type { SelectorFlags } from "../input/cluster-flags.ts";
 import { serviceNames } from "../input/completions.ts";
 import { commandLinesFor } from "../output/cluster-commands.ts";

@@ -12,10 +12,10 @@ import {
   otherAppPod,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import { explainCluster } from "../../lib/diagnosis/summary/report-fake.ts";
 import type { KubeObject } from "../../lib/kube/objects.ts";
 import { shareableEvents, shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { herald } from "../command-fake.ts";
+import { explainCluster } from "../diagnosis/summary/report-fake.ts";
 
 const SECRET = "hunter2-do-not-share";
 

@@ -1,7 +1,5 @@
 /** `kubectl herald bundle`: an archive for a bug report, without secrets. */
 import { buildCommand } from "@stricli/core";
-import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
-import { viewOf } from "../../lib/diagnosis/view/cluster-view.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { isForbidden, type KubeClient } from "../../lib/kube/client.ts";
 import { type CoreEvent, events, type KubeObject } from "../../lib/kube/objects.ts";
@@ -10,6 +8,8 @@ import { heraldLogs, type UnreadFile } from "../bundle/herald-logs.ts";
 import { shareableEvents, shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import type { CliContext } from "../context.ts";
+import { reportOf } from "../diagnosis/summary/cluster-report.ts";
+import { viewOf } from "../diagnosis/view/cluster-view.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { optionalText } from "../input/flags.ts";
 import { type Block, paragraph, sections, table } from "../output/blocks.ts";

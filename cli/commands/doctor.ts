@@ -3,11 +3,6 @@
  * checks what lies outside of Herald, such as the configuration of kube-proxy.
  */
 import { buildCommand } from "@stricli/core";
-import { singleNodeControllersOf } from "../../lib/diagnosis/reports/single-node-controllers.ts";
-import type { ClusterReport } from "../../lib/diagnosis/summary/cluster-report.ts";
-import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
-import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
@@ -15,6 +10,11 @@ import { type EnvironmentRead, environmentReader } from "../cluster/read-environ
 import { OnlyMetalLb } from "../cluster/read-snapshot.ts";
 import { selectedReport, show } from "../cluster/show.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
+import { singleNodeControllersOf } from "../diagnosis/reports/single-node-controllers.ts";
+import type { ClusterReport } from "../diagnosis/summary/cluster-report.ts";
+import { findingsOf } from "../diagnosis/summary/findings.ts";
+import { summaryOf } from "../diagnosis/summary/headline.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import {

@@ -4,14 +4,14 @@
  */
 import { buildCommand } from "@stricli/core";
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
-import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
-import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { handOver, isConfirmed } from "../cluster/hand-over.ts";
 import { type Cluster, nameCluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, serviceArgument } from "../cluster/service-argument.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
+import { unpinCommand } from "../diagnosis/serving/pins.ts";
+import { planMove } from "../diagnosis/serving/planned-move.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../input/cluster-flags.ts";
 import { toggle } from "../input/flags.ts";
 import { nodeArgument } from "../input/node-argument.ts";

@@ -3,15 +3,15 @@
  * and its state.
  */
 import { buildCommand } from "@stricli/core";
-import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
-import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { splitKey } from "../../lib/kube/objects.ts";
 import { listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { watchCluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import { type CliContext, CliError } from "../context.ts";
+import type { ServiceReport } from "../diagnosis/reports/service-report.ts";
+import { reportOf } from "../diagnosis/summary/cluster-report.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { poolNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";

@@ -10,11 +10,11 @@ import {
   service,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { namespaces, type Service } from "../../lib/kube/objects.ts";
 import { herald, type Result } from "../command-fake.ts";
+import type { Effect } from "../diagnosis/change/effect.ts";
 
 const IPS = "metallb.io/loadBalancerIPs";
 const POOL = "metallb.io/address-pool";

@@ -1,23 +1,20 @@
 /** `kubectl herald simulate apply` and `simulate delete`: what a change of objects would do. */
 
 import { buildCommand, type FlagParametersForType } from "@stricli/core";
-import {
-  type ProposedChange,
-  prunedObjects,
-} from "../../lib/diagnosis/prediction/changed-snapshot.ts";
-import { type Manifest, typeOfList } from "../../lib/diagnosis/prediction/manifest.ts";
-import {
-  missingObjects,
-  needsNamespaces,
-  predictChange,
-} from "../../lib/diagnosis/prediction/predict-change.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { isForbidden, isNotFound } from "../../lib/kube/client.ts";
 import { type CustomResource, keyOf, namespaces, serviceCidrs } from "../../lib/kube/objects.ts";
 import { countOf, listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, CliError } from "../context.ts";
+import { type ProposedChange, prunedObjects } from "../diagnosis/change/changed-snapshot.ts";
+import { type Manifest, typeOfList } from "../diagnosis/change/manifest.ts";
+import {
+  missingObjects,
+  needsNamespaces,
+  predictChange,
+} from "../diagnosis/change/predict-change.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { namespaceNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";

@@ -1,11 +1,11 @@
 /** `kubectl herald simulate drain`: which addresses a drain moves. It changes nothing. */
 import { buildCommand } from "@stricli/core";
-import { type PredictedMove, simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
-import { singleNodeServicesOf } from "../../lib/diagnosis/reports/single-node-services.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/wording.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
+import { singleNodeServicesOf } from "../diagnosis/reports/single-node-services.ts";
+import { type PredictedMove, simulateDrain } from "../diagnosis/serving/simulate-drain.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { checkNode, nodeArgument } from "../input/node-argument.ts";
 import { type Block, paragraph, sections, table, toned } from "../output/blocks.ts";

@@ -1,15 +1,10 @@
 import { expect, test } from "vitest";
 import { endpoints, pod, resource } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
-import {
-  balanced,
-  metalLbPods,
-  nodesWithLabels,
-  peer,
-} from "../../lib/diagnosis/switch/metallb-fake.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 import { herald } from "../command-fake.ts";
+import type { Effect } from "../diagnosis/change/effect.ts";
+import { balanced, metalLbPods, nodesWithLabels, peer } from "../diagnosis/switch/metallb-fake.ts";
 
 const HEALTHY = { services: [balanced("web", "10.0.0.1")] };
 

@@ -1,16 +1,16 @@
 /** `kubectl herald simulate switch-back`: what going back to MetalLB will do. */
 import { buildCommand } from "@stricli/core";
+import { readWith } from "../cluster/open-cluster.ts";
+import { readForWayBack } from "../cluster/read-for-switch.ts";
+import { type CliContext, CliError } from "../context.ts";
 import {
   isBefore,
   type MetalLbRelease,
   type Mode,
   MODES,
   SINCE,
-} from "../../lib/diagnosis/switch/metallb-release.ts";
-import { simulateSwitchBack } from "../../lib/diagnosis/switch/simulate-switch-back.ts";
-import { readWith } from "../cluster/open-cluster.ts";
-import { readForWayBack } from "../cluster/read-for-switch.ts";
-import { type CliContext, CliError } from "../context.ts";
+} from "../diagnosis/switch/metallb-release.ts";
+import { simulateSwitchBack } from "../diagnosis/switch/simulate-switch-back.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { parseMetalLbVersion } from "../input/metallb-version.ts";
 import { predictionResult } from "../output/effects.ts";

@@ -1,18 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { endpoints, resource } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import {
-  balanced,
-  metalLbPods,
-  nodesWithLabels,
-  peer,
-} from "../../lib/diagnosis/switch/metallb-fake.ts";
-import type { SwitchPrediction } from "../../lib/diagnosis/switch/simulate-switch.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import type { ConfigMap, CustomResource } from "../../lib/kube/objects.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 import { herald } from "../command-fake.ts";
+import { balanced, metalLbPods, nodesWithLabels, peer } from "../diagnosis/switch/metallb-fake.ts";
+import type { SwitchPrediction } from "../diagnosis/switch/simulate-switch.ts";
 
 const namespace = "metallb-system";
 const METALLB = {

@@ -1,10 +1,10 @@
 /** `kubectl herald simulate switch`: what a switch from MetalLB will do. It changes nothing. */
 import { buildCommand } from "@stricli/core";
-import { installationOf } from "../../lib/diagnosis/switch/installation.ts";
-import { simulateSwitch } from "../../lib/diagnosis/switch/simulate-switch.ts";
 import { readWith } from "../cluster/open-cluster.ts";
 import { readMetalLbCluster } from "../cluster/read-for-switch.ts";
 import { type CliContext, CliError } from "../context.ts";
+import { installationOf } from "../diagnosis/switch/installation.ts";
+import { simulateSwitch } from "../diagnosis/switch/simulate-switch.ts";
 import {
   clusterAliases,
   type ClusterFlags,

@@ -1,16 +1,16 @@
 /** `kubectl herald status`: whether everything works, and if not, what is wrong. */
 import { buildCommand } from "@stricli/core";
-import type { NodeReport } from "../../lib/diagnosis/reports/node-report.ts";
-import type { ClusterReport } from "../../lib/diagnosis/summary/cluster-report.ts";
-import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
-import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster, readAgain } from "../cluster/open-cluster.ts";
 import { selectedReport, show } from "../cluster/show.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
+import type { NodeReport } from "../diagnosis/reports/node-report.ts";
+import type { ClusterReport } from "../diagnosis/summary/cluster-report.ts";
+import { findingsOf } from "../diagnosis/summary/findings.ts";
+import { summaryOf } from "../diagnosis/summary/headline.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { overviewAliases, type OverviewFlags, overviewFlags } from "../input/cluster-flags.ts";
 import { toggle } from "../input/flags.ts";
 import { type Block, paragraph, sections, table, type Text, toned } from "../output/blocks.ts";

@@ -12,16 +12,16 @@ import {
 } from "js-yaml";
 import * as v from "valibot";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { fieldsOf } from "../../lib/status/parse-statuses.ts";
+import { listOf } from "../../lib/wording.ts";
+import { CliError, type TextFile } from "../context.ts";
 import {
   CHANGEABLE_LISTS,
   type ChangeableList,
   isConfiguration,
   type Manifest,
   typeOfList,
-} from "../../lib/diagnosis/prediction/manifest.ts";
-import { fieldsOf } from "../../lib/status/parse-statuses.ts";
-import { listOf } from "../../lib/wording.ts";
-import { CliError, type TextFile } from "../context.ts";
+} from "../diagnosis/change/manifest.ts";
 
 /** The objects in some files. */
 export interface Manifests {

@@ -1,6 +1,7 @@
 /** The value of the flag --metallb-version. */
-import { parseVersion } from "../../lib/diagnosis/switch/metallb-release.ts";
+
 import { CliError } from "../context.ts";
+import { parseVersion } from "../diagnosis/switch/metallb-release.ts";
 
 /**
  * Returns the three numbers of a version such as "v0.15.2".

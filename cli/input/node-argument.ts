@@ -1,7 +1,7 @@
 /** The argument that names a node. */
 import type { TypedFlagParameter, TypedPositionalParameter } from "@stricli/core";
-import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { type CliContext, CliError } from "../context.ts";
+import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { nodeNames } from "./completions.ts";
 
 const parse = (text: string): string => text.replace(/^(no|nodes?)\//, "");

@@ -1,10 +1,11 @@
 /** How findings, states, and times read in the output of several commands. */
-import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
+
 import type { Problem } from "../../lib/diagnosis/problem.ts";
-import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
-import type { Finding } from "../../lib/diagnosis/summary/findings.ts";
-import { headlineOf, STATE_NAMES, TEST_SCOPE } from "../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../lib/wording.ts";
+import type { Effect } from "../diagnosis/change/effect.ts";
+import type { ServiceReport } from "../diagnosis/reports/service-report.ts";
+import type { Finding } from "../diagnosis/summary/findings.ts";
+import { headlineOf, STATE_NAMES, TEST_SCOPE } from "../diagnosis/summary/headline.ts";
 import { type Block, command, paragraph, type Text, type Tone, toned } from "./blocks.ts";
 
 /** The color in which each state of a Service is shown. */

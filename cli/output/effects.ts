@@ -1,8 +1,8 @@
 /** How the result of a prediction reads. */
 
-import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import { countOf, listOf } from "../../lib/wording.ts";
 import { PROBLEMS_FOUND } from "../context.ts";
+import type { Effect } from "../diagnosis/change/effect.ts";
 import { type Block, paragraph, sections, toned } from "./blocks.ts";
 import { describeEffect } from "./describe.ts";
 import type { Result } from "./print.ts";

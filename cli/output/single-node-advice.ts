@@ -1,10 +1,11 @@
 /** The advice that `doctor` and `simulate drain` give about pods that are all on one node. */
-import type { SingleNodeControllers } from "../../lib/diagnosis/reports/single-node-controllers.ts";
+
+import { countOf, listOf } from "../../lib/wording.ts";
+import type { SingleNodeControllers } from "../diagnosis/reports/single-node-controllers.ts";
 import {
   SINGLE_NODE_ADVICE,
   type SingleNodeService,
-} from "../../lib/diagnosis/reports/single-node-services.ts";
-import { countOf, listOf } from "../../lib/wording.ts";
+} from "../diagnosis/reports/single-node-services.ts";
 import { type Block, command, paragraph, toned } from "./blocks.ts";
 
 const INDENT = "  ";

@@ -1,10 +1,10 @@
 /** Starts the live page of a cluster. `kubectl herald ui` and the playground both use it. */
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import { type ClusterView, viewOf } from "../../lib/diagnosis/view/cluster-view.ts";
 import { rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { LiveSnapshot, type LiveSnapshotOptions } from "../cluster/live-snapshot.ts";
 import { environmentReader } from "../cluster/read-environment.ts";
 import type { ConnectionFlags } from "../context.ts";
+import { type ClusterView, viewOf } from "../diagnosis/view/cluster-view.ts";
 import { jsonFor } from "../output/cluster-commands.ts";
 import { pageReportOf } from "./model/page-report.ts";
 import { serviceDetailsOf } from "./model/service-details.ts";

@@ -1,5 +1,5 @@
 /** After a migration from MetalLB, tells the user when and how to delete MetalLB's speakers. */
-import { metalLbSpeakersProblem } from "../../lib/diagnosis/checks/metallb-speakers.ts";
+import { metalLbSpeakersProblem } from "../../lib/diagnosis/metallb-speakers.ts";
 import type { CoexistenceOptions } from "../../lib/kube/coexistence.ts";
 import { referenceTo } from "../../lib/kube/event-recorder.ts";
 import { pods } from "../../lib/kube/objects.ts";

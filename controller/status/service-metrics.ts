@@ -5,7 +5,6 @@
 import { Gauge, type Registry } from "@prometheus-io/client";
 import { conditionOf } from "../../lib/assignment/conditions.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
-import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { keyOf, type Service } from "../../lib/kube/objects.ts";
 import { nonEmpty } from "../../lib/non-empty.ts";
 
@@ -23,7 +22,7 @@ export interface ServiceMetricsOptions {
 }
 
 interface State {
-  readonly state: ServiceReport["state"];
+  readonly state: "reachable" | "untested" | "uncertain" | "unreachable" | "pending";
   readonly reason: string;
 }
 

@@ -36,7 +36,7 @@ describe("docs/reference", () => {
 
 describe("the pages that are written by hand", () => {
   const root = join(import.meta.dirname, "../..");
-  const sources = globSync("{controller,speaker,lib}/**/*.ts", {
+  const sources = globSync("{cli/diagnosis,controller,speaker,lib}/**/*.ts", {
     cwd: root,
     exclude: (name) => name.endsWith(".test.ts"),
   })
@@ -73,7 +73,7 @@ describe("the pages that are written by hand", () => {
   });
 
   test("list every fault that kubectl herald finds", () => {
-    const model = globSync("lib/diagnosis/**/*.ts", {
+    const model = globSync("{cli,lib}/diagnosis/**/*.ts", {
       cwd: root,
       exclude: (name) => /(\.test|-fake)\.ts$/.test(name),
     })

@@ -3,8 +3,9 @@
  * which Herald prints it. changing-commands.test.ts runs them, and test/printed-commands.test.ts
  * checks that none is missing.
  */
+
+import type { MetalLbRelease } from "../../cli/diagnosis/switch/metallb-release.ts";
 import { node, pod, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
-import type { MetalLbRelease } from "../../lib/diagnosis/switch/metallb-release.ts";
 import { EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 
 /** Herald's namespace in these faults. */

@@ -1,10 +1,10 @@
 /** A real controller and three real speakers on a fake API server, to check predictions against. */
 
 import { herald } from "../../cli/command-fake.ts";
+import type { Effect } from "../../cli/diagnosis/change/effect.ts";
 import { NAMESPACE, World } from "../../controller/scenarios/world-fake.ts";
 import { IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
-import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import {
   configurationStates,
   type CustomResource,

@@ -5,8 +5,8 @@
 
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import type { Effect } from "../../cli/diagnosis/change/effect.ts";
 import { Allocator } from "../../lib/allocator/allocator.ts";
-import type { Effect } from "../../lib/diagnosis/prediction/effect.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { histories } from "../seed.ts";
 import { type ActualService, type ActualState, PredictedCluster } from "./predicted-cluster.ts";

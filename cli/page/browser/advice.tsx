@@ -3,11 +3,11 @@
  * them.
  */
 import type { JSX } from "preact";
+import { countOf } from "../../../lib/wording.ts";
 import {
   SINGLE_NODE_ADVICE,
   type SingleNodeService,
-} from "../../../lib/diagnosis/reports/single-node-services.ts";
-import { countOf } from "../../../lib/wording.ts";
+} from "../../diagnosis/reports/single-node-services.ts";
 import { Icon } from "./icons.tsx";
 import { Card, Link, useShowMore } from "./layout.tsx";
 

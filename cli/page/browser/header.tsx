@@ -1,8 +1,8 @@
 /** The top of the page: the name of the cluster, the search, and its state in one line. */
 import type { JSX } from "preact";
 import { useContext, useLayoutEffect, useRef } from "preact/hooks";
-import { TEST_SCOPE } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/wording.ts";
+import { TEST_SCOPE } from "../../diagnosis/summary/headline.ts";
 import type { PageReport } from "../model/page-report.ts";
 import {
   describeProblem,

@@ -1,7 +1,7 @@
 /** How full the pools are. */
 import type { JSX } from "preact";
-import type { PoolReport, PoolUse } from "../../../lib/diagnosis/reports/pool-report.ts";
 import { listOf } from "../../../lib/wording.ts";
+import type { PoolReport, PoolUse } from "../../diagnosis/reports/pool-report.ts";
 import type { MapPool } from "../model/page-report.ts";
 import { Card, formatCount, Unbroken, useShowMore } from "./layout.tsx";
 

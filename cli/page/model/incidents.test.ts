@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { TimelineEntry } from "../../../lib/diagnosis/view/timeline.ts";
+import type { TimelineEntry } from "../../diagnosis/view/timeline.ts";
 import { incidentsOf } from "./incidents.ts";
 
 function move(second: number, name: string, rest: Partial<TimelineEntry> = {}): TimelineEntry {

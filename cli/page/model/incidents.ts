@@ -1,6 +1,7 @@
 /** Groups the moves of Services into incidents: one failed node is one line, not a hundred. */
-import type { TimelineEntry } from "../../../lib/diagnosis/view/timeline.ts";
+
 import { countOf, listOf } from "../../../lib/wording.ts";
+import type { TimelineEntry } from "../../diagnosis/view/timeline.ts";
 
 /** Services that left the same node at about the same time, for the same reason. */
 export interface Incident {

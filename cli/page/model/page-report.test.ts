@@ -6,7 +6,7 @@ import {
   unreadyEndpoints,
 } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import { viewOf } from "../../../lib/diagnosis/view/cluster-view.ts";
+import { viewOf } from "../../diagnosis/view/cluster-view.ts";
 import { fakeCluster } from "../cluster-fake.ts";
 import { type PageReport, pageReportOf } from "./page-report.ts";
 import { search } from "./search.ts";

@@ -1,13 +1,13 @@
 /** What the server sends to the page: the report of `lib/diagnosis/`, arranged for a map. */
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
-import type { NodeReport } from "../../../lib/diagnosis/reports/node-report.ts";
-import type { PoolReport } from "../../../lib/diagnosis/reports/pool-report.ts";
-import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
-import { type ClusterReport, reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
-import { type Finding, findingsOf } from "../../../lib/diagnosis/summary/findings.ts";
-import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
-import { timelineOf } from "../../../lib/diagnosis/view/timeline.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
+import type { NodeReport } from "../../diagnosis/reports/node-report.ts";
+import type { PoolReport } from "../../diagnosis/reports/pool-report.ts";
+import type { ServiceReport } from "../../diagnosis/reports/service-report.ts";
+import { type ClusterReport, reportOf } from "../../diagnosis/summary/cluster-report.ts";
+import { type Finding, findingsOf } from "../../diagnosis/summary/findings.ts";
+import type { ClusterView } from "../../diagnosis/view/cluster-view.ts";
+import { timelineOf } from "../../diagnosis/view/timeline.ts";
 import { type Incident, incidentsOf, shortName } from "./incidents.ts";
 import { compareNaturally, type Router, routersOf } from "./routers.ts";
 

@@ -2,18 +2,16 @@
  * The details of one Service. The page requests them only for the selected Service, because
  * computing and sending them for thousands would take too long.
  */
-import { backupOf } from "../../../lib/diagnosis/reports/backup-report.ts";
-import { problemsOfService } from "../../../lib/diagnosis/reports/problems-of-service.ts";
-import {
-  serviceReport,
-  type ServiceReport,
-} from "../../../lib/diagnosis/reports/service-report.ts";
-import { reportOf } from "../../../lib/diagnosis/summary/cluster-report.ts";
-import { type Finding, findingsOf } from "../../../lib/diagnosis/summary/findings.ts";
-import type { ClusterView } from "../../../lib/diagnosis/view/cluster-view.ts";
+
 import { splitKey } from "../../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
+import { backupOf } from "../../diagnosis/reports/backup-report.ts";
+import { problemsOfService } from "../../diagnosis/reports/problems-of-service.ts";
+import { serviceReport, type ServiceReport } from "../../diagnosis/reports/service-report.ts";
+import { reportOf } from "../../diagnosis/summary/cluster-report.ts";
+import { type Finding, findingsOf } from "../../diagnosis/summary/findings.ts";
+import type { ClusterView } from "../../diagnosis/view/cluster-view.ts";
 
 /** What the page's side panel shows about the selected Service. */
 export interface ServiceDetails extends ServiceReport {

@@ -1,7 +1,7 @@
 /** The state of the whole cluster in one line, and the words and colors of each state. */
 import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
-import { countStates, headlineOf } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/wording.ts";
+import { countStates, headlineOf } from "../../diagnosis/summary/headline.ts";
 import type { Incident } from "./incidents.ts";
 import type { MapNode, MapService, PageReport } from "./page-report.ts";
 

@@ -2,9 +2,10 @@
  * Compares the state that Herald reports with what a client sees. These functions are pure:
  * `checker.ts` collects their input in a lab.
  */
+
+import type { ServiceReport } from "../../../cli/diagnosis/reports/service-report.ts";
 import type { Incident } from "../../../cli/page/model/incidents.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
-import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 
 /**
  * What one source, which is a command of the kubectl plugin or the live map, reports about whether

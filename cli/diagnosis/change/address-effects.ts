@@ -1,0 +1,116 @@
+/** Compares the IPs of a Service in two outcomes. */
+
+import { familyOf, formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { listOf } from "../../../lib/wording.ts";
+import type { AssignedService, ClusterOutcome } from "./cluster-outcome.ts";
+import type { Effect } from "./effect.ts";
+
+/** An effect on a Service, without its subject. */
+export type ServiceEffect = Omit<Effect, "subject">;
+
+/** A Service that wants an IP after a change. `before` is undefined if it didn't before. */
+export interface ComparedService {
+  readonly before: AssignedService | undefined;
+  readonly after: AssignedService;
+}
+
+/** What the change does to the IPs of a Service. Undefined if it does nothing. */
+export function addressEffect(
+  service: ComparedService,
+  formerOutcome: ClusterOutcome,
+): ServiceEffect | undefined {
+  const { before, after } = service;
+  const lost = heldBy(before).filter((address) => !after.addresses.includes(address));
+  if (lost.length > 0) return lossEffect(lost, service, formerOutcome);
+  if (after.unmet !== undefined) return refusalEffect(after.unmet.message, service);
+  const familiesOf = (each: AssignedService | undefined): string =>
+    (each?.addresses ?? []).map(familyOf).sort().join();
+  const isSame =
+    familiesOf(before) === familiesOf(after) &&
+    after.addresses.every(
+      (each) => after.chosen.includes(each) || before?.addresses.includes(each),
+    );
+  return isSame ? undefined : note("GetsAddress", `Would have ${describeAddresses(after)}.`);
+}
+
+/** The IPs that the Service has today, and keeps in this outcome. */
+export function heldBy(service: AssignedService | undefined): string[] {
+  return service?.stored.filter((address) => service.addresses.includes(address)) ?? [];
+}
+
+/** The IPs of a Service for a sentence. It doesn't name those that Herald chooses by itself. */
+export function describeAddresses({ addresses, chosen, pool }: AssignedService): string {
+  if (addresses.length === 0) return "no IP";
+  const names = addresses.map((each) =>
+    chosen.includes(each) ? `a free ${familyOf(each)} address` : each,
+  );
+  return `${listOf(names)} from pool "${pool}"`;
+}
+
+function lossEffect(
+  lost: readonly string[],
+  service: ComparedService,
+  formerOutcome: ClusterOutcome,
+): ServiceEffect {
+  const { after } = service;
+  const what = `Would lose ${listOf(lost)}, and have ${describeAddresses(after)}.`;
+  const isReturn = (address: string): boolean =>
+    after.former.some(
+      (each) => familyOf(each) === familyOf(address) && after.addresses.includes(each),
+    );
+  if (lost.every(isReturn)) return note("GetsAddressBack", `${what} It had that before.`);
+  if (
+    after.unmet === undefined &&
+    lost.every((each) => asksToLeave(each, service, formerOutcome))
+  ) {
+    return note("ChangesAddress", `${what} Its own manifest asks for that.`);
+  }
+  const reasons = lost.flatMap((address) => after.whyLost.get(address) ?? []).slice(0, 1);
+  const why = new Set([...reasons, ...(after.unmet === undefined ? [] : [after.unmet.message])]);
+  const isReplaced = lost.every((address) =>
+    after.addresses.some((each) => familyOf(each) === familyOf(address)),
+  );
+  return {
+    severity: "error",
+    reason: isReplaced ? "ChangesAddress" : "LosesAddress",
+    message: [what, ...why].join(" "),
+    nextStep: "",
+  };
+}
+
+/** Whether a change of the Service's own request rules the address out. */
+function asksToLeave(
+  text: string,
+  { before, after }: ComparedService,
+  { allocator }: ClusterOutcome,
+): boolean {
+  if (after.parsed.kind !== "wanted") return false;
+  const { families, addresses, pool, sharing } = after.parsed.request;
+  const former = before?.parsed.kind === "wanted" ? before.parsed.request : undefined;
+  const address = parseIpAddress(text);
+  const requested = addresses.find(({ family }) => family === address.family);
+  if (!families.includes(address.family)) return true;
+  if (requested !== undefined) {
+    return !(former?.addresses ?? []).map(formatIpAddress).includes(formatIpAddress(requested));
+  }
+  if (pool !== undefined && pool !== former?.pool && pool !== before?.pool) return true;
+  return sharing?.key !== former?.sharing?.key && allocator.servicesOn(address).size > 1;
+}
+
+function refusalEffect(why: string, { before, after }: ComparedService): ServiceEffect {
+  const isPending = after.addresses.length === 0;
+  const isKnown = isPending ? before?.addresses.length === 0 : before?.unmet !== undefined;
+  const what = isPending
+    ? "Would stay pending."
+    : `Would have ${describeAddresses(after)}, but not what it requests.`;
+  return {
+    severity: isKnown ? "warning" : "error",
+    reason: isPending ? "StaysPending" : "RequestRefused",
+    message: [what, ...(isKnown ? ["That's so without this change too."] : []), why].join(" "),
+    nextStep: "",
+  };
+}
+
+function note(reason: string, message: string): ServiceEffect {
+  return { severity: "note", reason, message, nextStep: "" };
+}

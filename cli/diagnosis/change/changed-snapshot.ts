@@ -1,0 +1,148 @@
+/** The objects of a cluster after a user's change, before Herald has reacted to it. */
+
+import { isDeepStrictEqual } from "node:util";
+import { LAST_APPLIED_SPEC } from "../../../lib/config/annotations.ts";
+import type { Snapshot, SnapshotLists } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import { type CustomResource, keyOf, type Service } from "../../../lib/kube/objects.ts";
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import { isSliceOfAny } from "../../../lib/placement/object-info.ts";
+import { sessionStatus } from "../../../lib/status/parse-statuses.ts";
+import { appliedObject } from "./applied-object.ts";
+import {
+  CHANGEABLE_LISTS,
+  type ChangeableList,
+  CONFIGURATION_LISTS,
+  type Manifest,
+} from "./manifest.ts";
+import { assumedSlices, hasUnknownPods, withClusterIps } from "./service-defaults.ts";
+
+/** The objects that a user applies, in order, and those that they delete. */
+export interface ProposedChange {
+  readonly applied: readonly Manifest[];
+  readonly deleted: readonly Manifest[];
+}
+
+/** The label that the API server gives each Namespace. */
+const NAME_LABEL = "kubernetes.io/metadata.name";
+
+/**
+ * Herald's configuration that the manifests lack. The objects of the Helm value `layer2Addresses`
+ * don't count, because the controller creates them.
+ */
+export function prunedObjects(snapshot: Snapshot, applied: readonly Manifest[]): Manifest[] {
+  return CONFIGURATION_LISTS.flatMap((list) => {
+    const named = keysIn(list, applied);
+    return snapshot[list]
+      .filter((object) => !named.has(keyOf(object)))
+      .filter(({ metadata }) => metadata.annotations?.[LAST_APPLIED_SPEC] === undefined)
+      .map((object) => ({ list, object }));
+  });
+}
+
+/** The keys of the manifests that belong in one list of a snapshot. */
+export function keysIn(list: ChangeableList, manifests: readonly Manifest[]): Set<string> {
+  return new Set(manifests.filter((each) => each.list === list).map(({ object }) => keyOf(object)));
+}
+
+/** The snapshot after the change. All objects keep their statuses. */
+export function changedSnapshot(
+  snapshot: Snapshot,
+  change: ProposedChange,
+  clusterFamilies: readonly IpFamily[],
+): Snapshot {
+  const entries = CHANGEABLE_LISTS.map((list) => [list, changedList(snapshot, list, change)]);
+  // The cast is safe, because the manifests of Services are validated when they are read.
+  const lists = Object.fromEntries(entries) as Pick<SnapshotLists, ChangeableList>;
+  const stored = new Map(snapshot.services.map((service) => [keyOf(service), service]));
+  const applied = keysIn("services", change.applied);
+  const services = lists.services.map((service) =>
+    applied.has(keyOf(service))
+      ? withClusterIps(service, stored.get(keyOf(service)), clusterFamilies)
+      : service,
+  );
+  const withUnknownPods = services.filter(
+    (service) => applied.has(keyOf(service)) && hasUnknownPods(service, stored.get(keyOf(service))),
+  );
+  const replaced = new Set(withUnknownPods.map(keyOf));
+  // A session of a changed peer starts again, so its present state says nothing.
+  const samePeers = lists.bgpPeers
+    .filter((peer) => snapshot.bgpPeers.some((each) => hasSameSpec(each, peer)))
+    .map(({ metadata }) => metadata.name);
+  return {
+    ...snapshot,
+    ...lists,
+    services,
+    namespaces: namespacesFor(services, lists.namespaces),
+    endpointSlices: [
+      ...withoutPodsOn(keysIn("nodes", change.deleted), snapshot.endpointSlices).filter(
+        (slice) => !isSliceOfAny(slice, replaced),
+      ),
+      ...withUnknownPods.flatMap((service) => assumedSlices(service, lists.nodes)),
+    ],
+    bgpSessions: snapshot.bgpSessions.filter((each) =>
+      samePeers.includes(sessionStatus(each).bgpPeer),
+    ),
+  };
+}
+
+/** Kubernetes deletes the pods of a Node that is deleted. */
+function withoutPodsOn(
+  nodes: ReadonlySet<string>,
+  slices: Snapshot["endpointSlices"],
+): Snapshot["endpointSlices"] {
+  if (nodes.size === 0) return slices;
+  return slices.map((slice) => ({
+    ...slice,
+    endpoints: (slice.endpoints ?? []).filter(({ nodeName = "" }) => !nodes.has(nodeName)),
+  }));
+}
+
+function changedList(
+  snapshot: Snapshot,
+  list: ChangeableList,
+  { applied, deleted }: ProposedChange,
+): CustomResource[] {
+  const objects = new Map<string, CustomResource>(
+    snapshot[list].map((each) => [keyOf(each), each]),
+  );
+  for (const [index, manifest] of applied.entries()) {
+    if (manifest.list !== list) continue;
+    const key = keyOf(manifest.object);
+    const stored = objects.get(key) ?? newObject(manifest, snapshot.at, index);
+    const object = appliedObject(stored, manifest);
+    const generation = (stored.metadata.generation ?? 0) + 1;
+    const metadata = { ...object.metadata, ...(!hasSameSpec(stored, object) && { generation }) };
+    objects.set(key, { ...object, metadata });
+  }
+  const [gone, goneNamespaces] = [keysIn(list, deleted), keysIn("namespaces", deleted)];
+  return [...objects.values()].filter(
+    (each) => !gone.has(keyOf(each)) && !goneNamespaces.has(each.metadata.namespace ?? ""),
+  );
+}
+
+/** An empty object that is younger than all stored ones, and than those before it in the files. */
+function newObject({ object }: Manifest, at: string, index: number): CustomResource {
+  const { name, namespace } = object.metadata;
+  const created = new Date(Date.parse(at) + (index + 1) * 1000);
+  const creationTimestamp = created.toISOString().replace(".000", "");
+  return { metadata: { name, ...(namespace !== undefined && { namespace }), creationTimestamp } };
+}
+
+function hasSameSpec(a: CustomResource, b: CustomResource): boolean {
+  return keyOf(a) === keyOf(b) && isDeepStrictEqual(a.spec, b.spec);
+}
+
+/** The Namespaces, each with the label of its name. Tools such as Helm create missing ones. */
+function namespacesFor(
+  services: readonly Service[],
+  namespaces: Snapshot["namespaces"],
+): Snapshot["namespaces"] {
+  const known = new Map(namespaces.map(({ metadata }) => [metadata.name, metadata]));
+  const names = new Set([
+    ...known.keys(),
+    ...services.flatMap((each) => each.metadata.namespace ?? []),
+  ]);
+  return [...names].map((name) => ({
+    metadata: { name, labels: { ...known.get(name)?.labels, [NAME_LABEL]: name } },
+  }));
+}

@@ -1,0 +1,135 @@
+/**
+ * The outcome of a cluster's state, in two steps: the controller's rules give each Service its IPs,
+ * and the speakers' rules then say whether it's served there.
+ */
+
+import type { Allocator } from "../../../lib/allocator/allocator.ts";
+import { recordedFormerOf } from "../../../lib/assignment/assignment-condition.ts";
+import { type Problem as Unmet, problemOf } from "../../../lib/assignment/service-plan.ts";
+import type { ServiceRequest } from "../../../lib/assignment/service-request.ts";
+import { statusAddresses } from "../../../lib/assignment/service-status.ts";
+import {
+  type AssignmentInput,
+  settle,
+  type SettledService,
+} from "../../../lib/assignment/settle.ts";
+import type { Config } from "../../../lib/config/config.ts";
+import { parseConfig } from "../../../lib/config/parse-config.ts";
+import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import { keyOf, type Service } from "../../../lib/kube/objects.ts";
+import { formatIpAddress } from "../../../lib/net/ip-address.ts";
+import { Outcomes } from "../serving/outcomes.ts";
+import { type ClusterView, viewOf } from "../view/cluster-view.ts";
+
+/** The IPs of a Service once the controller has settled. All are canonical text. */
+export interface AssignedService {
+  /** The Service, with the status that it has then. */
+  readonly object: Service;
+  readonly parsed: ServiceRequest;
+  /** The IPs in its status today. */
+  readonly stored: readonly string[];
+  /** The IPs that it has lost before today, and gets back once it may. */
+  readonly former: readonly string[];
+  readonly addresses: readonly string[];
+  /** Those of `addresses` that Herald chooses by itself. A real cluster can choose others. */
+  readonly chosen: readonly string[];
+  readonly pool: string | undefined;
+  /** Why it doesn't get what it requests. Undefined if it does. */
+  readonly unmet: Pick<Unmet, "reason" | "message"> | undefined;
+  /** For each stored IP that it may not keep: why not, in sentences. */
+  readonly whyLost: ReadonlyMap<string, string>;
+}
+
+/** What Herald makes of a cluster's state. */
+export interface ClusterOutcome {
+  /** The Services that want an IP from Herald, by "namespace/name". */
+  readonly services: ReadonlyMap<string, AssignedService>;
+  /** Whether and how each is served. `serving.view.errors` has the invalid resources. */
+  readonly serving: Outcomes;
+  readonly allocator: Allocator;
+}
+
+/**
+ * Computes the outcome of the objects in the view, as if a controller started now. It takes over
+ * the IPs in the statuses, also MetalLB's.
+ *
+ * @param stored Its snapshot needs all Namespaces if a pool selects namespaces by label.
+ * @param changed The objects after a change that the running programs then see.
+ */
+export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutcome {
+  const { config, speakers } = stored.cluster.parts;
+  const snapshot = changed ?? stored.snapshot;
+  const { services: settled, allocator } = settle(inputOf(stored.snapshot, config), {
+    lbClass: speakers.settings.loadBalancerClass,
+    at: snapshot.at,
+    changed: changed && inputOf(changed, parseConfig(changed, config).config),
+  });
+  const services = new Map<string, AssignedService>();
+  for (const service of snapshot.services) {
+    const each = settled.get(keyOf(service));
+    if (each === undefined || ["none", "foreign"].includes(each.decision.parsed.kind)) continue;
+    services.set(keyOf(service), assignedService(service, each));
+  }
+  hideChosenAddresses(services);
+  const objects = [...settled.values()].map(({ object }) => object);
+  const isAsStored = !changed && objects.every((each, at) => each === snapshot.services[at]);
+  const view = isAsStored
+    ? stored
+    : viewOf({ ...snapshot, services: objects }, speakers, changed && stored);
+  return { services, serving: new Outcomes(view), allocator };
+}
+
+/** The text with `substitute` in the place of each IP that `isHidden` selects. */
+export function withoutAddresses(
+  text: string,
+  isHidden: (address: string) => boolean,
+  substitute: string,
+): string {
+  return text.replaceAll(/[\da-f]*[.:][\da-f.:]*[\da-f](?:::)?/g, (word) =>
+    isHidden(word) ? substitute : word,
+  );
+}
+
+/** A refusal can name an IP that Herald has chosen for another Service. */
+function hideChosenAddresses(services: Map<string, AssignedService>): void {
+  const all = [...services.values()];
+  const known = new Set(all.flatMap(({ stored, parsed }) => [...stored, ...requestedBy(parsed)]));
+  const hidden = new Set(all.flatMap(({ chosen }) => chosen)).difference(known);
+  const isHidden = (address: string): boolean => hidden.has(address);
+  for (const [key, service] of services) {
+    const { unmet } = service;
+    if (unmet === undefined) continue;
+    const message = withoutAddresses(unmet.message, isHidden, "an automatically chosen IP");
+    services.set(key, { ...service, unmet: { ...unmet, message } });
+  }
+}
+
+function requestedBy(parsed: ServiceRequest): string[] {
+  return parsed.kind === "wanted" ? parsed.request.addresses.map(formatIpAddress) : [];
+}
+
+function inputOf(snapshot: Snapshot, { pools }: Config): AssignmentInput {
+  return { ...snapshot, pools };
+}
+
+function assignedService(
+  stored: Service,
+  { object, decision, whyLost }: SettledService,
+): AssignedService {
+  const { parsed, allocation } = decision;
+  const had = statusAddresses(stored).map(formatIpAddress);
+  const former = (recordedFormerOf(stored)?.addresses ?? []).map(formatIpAddress);
+  const addresses = (allocation?.addresses ?? []).map(formatIpAddress);
+  const known = [...had, ...former, ...requestedBy(parsed)];
+  return {
+    object,
+    parsed,
+    stored: had,
+    former,
+    addresses,
+    chosen: addresses.filter((address) => !known.includes(address)),
+    pool: allocation?.pool,
+    unmet: problemOf(decision),
+    whyLost,
+  };
+}

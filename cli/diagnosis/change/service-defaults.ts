@@ -1,0 +1,93 @@
+/** What Kubernetes adds to a Service that is applied: its IP families, and its endpoints. */
+
+import { isDeepStrictEqual } from "node:util";
+import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import {
+  type CustomResource,
+  type EndpointSlice,
+  type Node,
+  type Service,
+  SLICE_SERVICE_LABEL,
+} from "../../../lib/kube/objects.ts";
+import { familyOf, type IpFamily } from "../../../lib/net/ip-address.ts";
+import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
+
+/** Stand-ins for a cluster IP or a pod's IP, of which only the family matters. */
+const ANY_ADDRESS = { IPv4: "0.0.0.0", IPv6: "::" } as const;
+
+/**
+ * The IP families of the cluster's Services, the primary one first.
+ *
+ * @param serviceCidrs Without any, the families of the existing Services and pods count.
+ */
+export function clusterFamiliesOf(
+  { services, nodes }: Snapshot,
+  serviceCidrs: readonly CustomResource[],
+): IpFamily[] {
+  const isApiServer = ({ metadata }: Service): boolean =>
+    metadata.namespace === "default" && metadata.name === "kubernetes";
+  const primary = services.filter(isApiServer).flatMap(clusterIpsOf);
+  const cidrs = serviceCidrs.flatMap(({ spec }) => fieldsOf(spec)["cidrs"] ?? []).map(String);
+  const inUse = [
+    ...services.flatMap(clusterIpsOf),
+    ...nodes.flatMap(({ spec }) => spec?.podCIDRs ?? []),
+  ];
+  const families = new Set([...primary, ...(cidrs.length > 0 ? cidrs : inUse)].map(familyOf));
+  return families.size > 0 ? [...families] : ["IPv4"];
+}
+
+/**
+ * The Service with the cluster IPs that the API server gives it. An existing Service keeps its
+ * cluster IPs and its ipFamilyPolicy, unless the manifest sets another policy.
+ */
+export function withClusterIps(
+  service: Service,
+  stored: Service | undefined,
+  clusterFamilies: readonly IpFamily[],
+): Service {
+  const { spec } = service;
+  if (spec.type === "ExternalName" || spec.clusterIP === "None") return service;
+  const had = stored === undefined ? [] : clusterIpsOf(stored).map(familyOf);
+  const named = spec.ipFamilies ?? clusterIpsOf(service).map(familyOf);
+  const ipFamilyPolicy = spec.ipFamilyPolicy ?? stored?.spec.ipFamilyPolicy ?? "SingleStack";
+  const possible = {
+    SingleStack: clusterFamilies,
+    // A Service doesn't gain a family only because the cluster has.
+    PreferDualStack: stored?.spec.ipFamilyPolicy === "PreferDualStack" ? had : clusterFamilies,
+    RequireDualStack: [...clusterFamilies, "IPv4", "IPv6"] as const,
+  }[ipFamilyPolicy];
+  const all = [...new Set([...had.slice(0, 1), ...named, ...possible])];
+  const ipFamilies = ipFamilyPolicy === "SingleStack" ? all.slice(0, 1) : all;
+  const clusterIPs = ipFamilies.map((family) => ANY_ADDRESS[family]);
+  return { ...service, spec: { ...spec, ipFamilyPolicy, ipFamilies, clusterIPs } };
+}
+
+/** Whether the Service's EndpointSlices say nothing about the pods that it has after the change. */
+export function hasUnknownPods(service: Service, stored: Service | undefined): boolean {
+  return !stored || !isDeepStrictEqual(service.spec.selector ?? {}, stored.spec.selector ?? {});
+}
+
+/** EndpointSlices that give the Service a ready pod on each node, which is the best case. */
+export function assumedSlices(
+  { metadata, spec }: Service,
+  nodes: readonly Node[],
+): EndpointSlice[] {
+  return (spec.ipFamilies ?? []).map((addressType) => ({
+    metadata: {
+      ...metadata,
+      name: `${metadata.name}-${addressType}`,
+      labels: { [SLICE_SERVICE_LABEL]: metadata.name },
+    },
+    addressType,
+    ports: spec.ports ?? [],
+    endpoints: nodes.map(({ metadata: { name } }) => ({
+      addresses: [ANY_ADDRESS[addressType]],
+      nodeName: name,
+      conditions: { ready: true },
+    })),
+  }));
+}
+
+function clusterIpsOf({ spec }: Service): string[] {
+  return (spec.clusterIPs ?? [spec.clusterIP ?? ""]).filter((ip) => ip !== "" && ip !== "None");
+}

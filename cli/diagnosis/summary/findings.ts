@@ -1,0 +1,136 @@
+/**
+ * Groups problems into one finding for each cause. A report has a problem for each affected object,
+ * so one cause can produce many problems.
+ */
+
+import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
+import { announcementsOf } from "../../../lib/placement/bgp-routes.ts";
+import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
+import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
+
+/** A problem together with the problems that it causes. Its severity is the worst of them all. */
+export interface Finding extends Problem {
+  /** The other problems that go away when this one is fixed. */
+  readonly related: readonly Problem[];
+}
+
+/**
+ * For the reason of a Service's problem, the reasons of other objects' problems that can cause it.
+ * For example, a router's BgpSessionDown causes a Service's NoBgpSession.
+ */
+const CAUSES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["NoBgpSession", ["BgpSessionDown"]],
+  ["NoSpeaker", ["SpeakersForbidden", "ImageMissing", "NoSpeaker"]],
+  ["NotAssignedYet", ["MetalLBRuns", "NoController"]],
+  ["NoPools", ["NoPools"]],
+  ["StatusContested", ["ServiceLBRuns"]],
+  ["UnexpectedARPReply", ["KubeProxyWithoutStrictArp"]],
+]);
+
+/**
+ * Problems with these reasons aren't grouped by their fix: each has its own cause, although the fix
+ * reads the same.
+ */
+const INDEPENDENT = new Set([
+  "AddressConflict",
+  "BgpSessionDown",
+  "ConfigurationError",
+  "ExternalIpConflict",
+  "GatewayInPool",
+  "NoNodeSelected",
+  "OnlyExcludedNodes",
+  "PoolInsideNetwork",
+  "PoolOutsideNetwork",
+  "UnknownAnnotation",
+  "AnnotationAsLabel",
+]);
+
+/** The reasons of problems that a failed node causes if any affected pod is on that node. */
+const WITH_ANY_POD = new Set(["SomeConnectionsFail", "ConnectionTimeout", "NotForwarded"]);
+/** The reasons of problems that failed nodes cause only if all affected pods are on such nodes. */
+const WITH_ALL_PODS = new Set(["NoReadyEndpoint", "NoSpeaker", "NoController"]);
+
+/**
+ * Groups the problems by their cause. Errors come first, and otherwise the order of the problems
+ * stays.
+ */
+export function findingsOf(problems: readonly Problem[], view: ClusterView): Finding[] {
+  const causeOf = causeFinder(problems, view);
+  const groups = Map.groupBy(problems, (problem) => fixKeyOf(causeOf(problem) ?? problem));
+  const findings = [...groups.values()].flatMap((group): Finding[] => {
+    const cause = group.find((problem) => causeOf(problem) === undefined);
+    if (cause === undefined) return group.map((problem) => ({ ...problem, related: [] }));
+    const severity = group.some(isError) ? "error" : "warning";
+    return [{ ...cause, severity, related: group.filter((problem) => problem !== cause) }];
+  });
+  return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))];
+}
+
+/** A key that is equal for problems that the same action fixes. */
+function fixKeyOf({ reason, message, nextStep, command }: Problem): string {
+  if (INDEPENDENT.has(reason) || nextStep === "") return JSON.stringify([reason, message, command]);
+  // Problems with the same advice and command have the same fix. If there is no command, their
+  // reasons must be equal too.
+  return JSON.stringify([nextStep, command ?? reason]);
+}
+
+/** Returns a function that finds the problem that explains another one. */
+function causeFinder(
+  problems: readonly Problem[],
+  view: ClusterView,
+): (problem: Problem) => Problem | undefined {
+  const candidates = problems.filter(({ subject }) => subject.kind !== "Service");
+  /**
+   * Returns the problem with one of these reasons, if there is exactly one. With several, nothing
+   * shows which of them is the cause.
+   */
+  const only = (reasons: readonly string[] = []): Problem | undefined => {
+    const [first, second] = candidates.filter(({ reason }) => reasons.includes(reason));
+    return second === undefined ? first : undefined;
+  };
+  const slices = Map.groupBy(view.snapshot.endpointSlices, serviceKeyOfSlice);
+
+  /** The node of each pod that the problem is about. Undefined for a pod without a node. */
+  const nodesOf = ({
+    reason,
+    subject: { kind, namespace, name },
+  }: Problem): (string | undefined)[] => {
+    if (reason === "NoController") {
+      return heraldPodsOf(view.snapshot.pods, "controller").map(({ spec }) => spec?.nodeName);
+    }
+    const own = kind === "Service" ? (slices.get(`${namespace}/${name}`) ?? []) : [];
+    return own.flatMap(({ endpoints }) => endpoints ?? []).map(({ nodeName }) => nodeName);
+  };
+  const isExplainedBy = (problem: Problem, failed: { has(node: string): boolean }): boolean => {
+    const { reason, subject } = problem;
+    if (reason === "SpeakersUnreachable") return failed.has(subject.name);
+    const nodes = nodesOf(problem);
+    const lost = nodes.filter((node) => node !== undefined && failed.has(node)).length;
+    if (lost === 0) return false;
+    return WITH_ANY_POD.has(reason) || (WITH_ALL_PODS.has(reason) && lost === nodes.length);
+  };
+  return (problem) => {
+    if (isExplainedBy(problem, view.downNodes)) return only(["NodeDown"]);
+    if (isExplainedBy(problem, view.cluster.parts.notReady)) return only(["NodeNotReady"]);
+    if (problem.reason === "NoEligibleNode") {
+      return candidates.find((each) => keepsUnannounced(each, problem, view));
+    }
+    return problem.subject.kind === "Service" ? only(CAUSES.get(problem.reason)) : undefined;
+  };
+}
+
+/**
+ * Whether `cause` is about a BGPAdvertisement that would announce the Service of the other problem
+ * if its nodes didn't have the exclusion label.
+ */
+function keepsUnannounced(cause: Problem, { subject }: Problem, view: ClusterView): boolean {
+  const entry = view.services.get(`${subject.namespace}/${subject.name}`);
+  if (cause.reason !== "OnlyExcludedNodes" || entry === undefined) return false;
+  const { info, serving } = entry;
+  const { config, nodes, bgp } = view.cluster.parts;
+  const advertisements = bgp.advertisements.filter(({ name }) => name === cause.subject.name);
+  const options = { ...view.cluster.coverage.options, ignoreExcludeLb: true };
+  const context = { config, options, bgp: { ...bgp, advertisements } };
+  return nodes.some((node) => announcementsOf(info, serving, { ...context, node }).length > 0);
+}

@@ -1,0 +1,34 @@
+/** The report of a snapshot, and short forms of it, for tests. */
+import { snapshotWith } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import { viewOf } from "../view/cluster-view.ts";
+import { type ClusterReport, reportOf } from "./cluster-report.ts";
+
+/** Runs all checks on a snapshot of the cluster's objects, and returns the report. */
+export function explainCluster(snapshot: Snapshot): ClusterReport {
+  return reportOf(viewOf(snapshot));
+}
+
+/**
+ * Diagnoses the fake cluster with these changes, and returns a line for each problem, such as
+ * "error NoPods Service/web".
+ */
+export function problemsOf(changes: Partial<Snapshot>): string[] {
+  return explainCluster(snapshotWith(changes)).problems.map(
+    ({ severity, reason, subject: { kind, name } }) => `${severity} ${reason} ${kind}/${name}`,
+  );
+}
+
+/**
+ * Diagnoses the Service default/web in the fake cluster with these changes, and returns "reason:
+ * message next step". By default, no node reports that it leads the Service.
+ */
+export function webWith(changes: Partial<Snapshot>): string {
+  const [web] = explainCluster(snapshotWith({ l2Statuses: [], ...changes })).services;
+  const { reason, message, nextStep } = web?.problem ?? {
+    reason: "reachable",
+    message: web?.summary,
+    nextStep: "",
+  };
+  return `${reason}: ${message} ${nextStep}`;
+}

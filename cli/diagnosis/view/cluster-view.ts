@@ -1,0 +1,296 @@
+/** A snapshot, parsed and indexed once for all reports and checks. */
+import { compareText } from "../../../lib/compare-text.ts";
+import { type BgpResources, parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
+import type { FieldError } from "../../../lib/config/config.ts";
+import { parseConfig } from "../../../lib/config/parse-config.ts";
+import {
+  ClusterInfo,
+  type ClusterParts,
+  localSharersOf,
+} from "../../../lib/diagnosis/cluster/cluster-info.ts";
+import type { Environment } from "../../../lib/diagnosis/cluster/environment.ts";
+import {
+  isDown,
+  isAnnouncedPerController,
+  keepsVips,
+  mayBeProxied,
+} from "../../../lib/diagnosis/cluster/restarts.ts";
+import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import { sentRoutes } from "../../../lib/diagnosis/reachability/bgp.ts";
+import {
+  backendsOf,
+  type ServiceState,
+} from "../../../lib/diagnosis/reachability/service-state.ts";
+import {
+  type StaleRoute,
+  staleRoutesOf,
+} from "../../../lib/diagnosis/reachability/stale-routes.ts";
+import { keyOf, type Service } from "../../../lib/kube/objects.ts";
+import { AddressTable, type TableChange } from "../../../lib/placement/address-table.ts";
+import { eligibilityOf } from "../../../lib/placement/eligibility.ts";
+import { externalIpUsers } from "../../../lib/placement/external-ips.ts";
+import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
+import { controllerSettingsOf } from "../../../lib/status/controller-settings.ts";
+import {
+  type DownNodes,
+  downNodesOf,
+  reportsWithLiveKubeletOf,
+  reportsOf,
+  unreachableNodesOf,
+} from "../../../lib/status/down-nodes.ts";
+import { type SpeakerSummary, speakerSummaryOf } from "../../../lib/status/herald-pods.ts";
+import { leaderAmong, unreachableReportCounterOf } from "../../../lib/status/leader.ts";
+import {
+  leaderStatus,
+  type LeaderStatus,
+  routeStatus,
+  type RouteStatus,
+  sessionStatus,
+} from "../../../lib/status/parse-statuses.ts";
+import { withoutStaleReports } from "../../../lib/status/speaker-status.ts";
+import { movesOf, type TimelineEntry } from "./timeline.ts";
+
+/** A Service of type LoadBalancer that Herald handles. */
+export interface ServiceEntry extends ServiceState {
+  readonly object: Service;
+  readonly leader: LeaderStatus | undefined;
+  readonly routes: readonly RouteStatus[];
+  /** The part of `routes` that the nodes have sent over established BGP sessions. */
+  readonly sent: readonly RouteStatus[];
+}
+
+/** The objects of a cluster in the parsed and indexed form that all checks and reports read. */
+export interface ClusterView {
+  readonly snapshot: Snapshot;
+  /**
+   * Objects outside Herald's namespace, such as kube-proxy's configuration. Absent if the command
+   * hasn't read them.
+   */
+  readonly environment?: Environment;
+  readonly cluster: ClusterInfo;
+  /**
+   * The nodes that the speakers report as down. `cluster` treats these nodes and their speakers as
+   * not ready, whatever Kubernetes says.
+   */
+  readonly downNodes: DownNodes;
+  /** The BGP routes over down nodes that routers can still have, by Service ("namespace/name"). */
+  readonly staleRoutes: ReadonlyMap<string, readonly StaleRoute[]>;
+  /** Ready nodes that don't answer the speakers, although nothing shows that they are down. */
+  readonly unreachableNodes: readonly string[];
+  /**
+   * Errors in the configuration. Speakers can still use the version of an object before its error,
+   * which a snapshot doesn't contain.
+   */
+  readonly errors: readonly FieldError[];
+  /** The Services that Herald handles, sorted by their key "namespace/name". */
+  readonly services: ReadonlyMap<string, ServiceEntry>;
+  /** The VIPs and the nodes that may lead each, computed in the same way as on the speakers. */
+  readonly table: AddressTable;
+  /** The node that leads a group of addresses, by the name of the group. */
+  readonly leaders: ReadonlyMap<string, string>;
+  /** The leader changes that the speakers remember, by Service ("namespace/name"). */
+  readonly moves: ReadonlyMap<string, readonly TimelineEntry[]>;
+}
+
+const UNKNOWN_SESSION = {
+  state: "Unknown",
+  since: undefined,
+  prefixesSent: 0,
+  nextHops: {},
+  bfd: "Unknown",
+  reason: undefined,
+  lastError: undefined,
+};
+
+/** Speakers that don't run yet, or not now. */
+export interface AssumedSpeakers {
+  /** The nodes that have a ready speaker. */
+  readonly nodes: Iterable<string>;
+  readonly settings: SpeakerSummary["settings"];
+}
+
+/**
+ * The view of the cluster as it would be with these speakers, which have just started. Herald's
+ * real pods and all statuses are ignored.
+ */
+export function viewWithSpeakers(snapshot: Snapshot, assumed: AssumedSpeakers): ClusterView {
+  const statuses = { l2Statuses: [], bgpStatuses: [], bgpSessions: [], speakerStatuses: [] };
+  const nodes = new Set(assumed.nodes);
+  const speakers = { ready: nodes, all: nodes, settings: assumed.settings };
+  return viewOf({ ...snapshot, ...statuses }, speakers);
+}
+
+/** The resources from which the speakers read their BGP configuration. */
+export function bgpResourcesOf(snapshot: Snapshot): BgpResources {
+  const { bgpPeers, bgpAdvertisements, communities, bfdProfiles, pools } = snapshot;
+  return { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools };
+}
+
+/**
+ * Parses and indexes the objects of a snapshot.
+ *
+ * @param assumed replaces what the snapshot says about the speakers
+ * @param previous the view before a change. Its resources stay in use if their new version is
+ *   invalid, and win conflicts
+ */
+export function viewOf(
+  stored: Snapshot,
+  assumed: Partial<SpeakerSummary> = {},
+  previous?: ClusterView,
+): ClusterView {
+  const speakerStatuses = withoutStaleReports(stored.speakerStatuses, stored.pods);
+  const snapshot = { ...stored, speakerStatuses };
+  const nodes = snapshot.nodes.map(nodeInfo);
+  const { notReady, speakers: actual, downNodes, unreachableNodes } = livenessOf(snapshot);
+  const speakers = { ...actual, ...assumed };
+  const config = parseConfig(snapshot, previous?.cluster.parts.config);
+  const bgp = parseBgp(
+    bgpResourcesOf(snapshot),
+    nodes.map(({ labels }) => labels),
+    previous?.cluster.parts.bgp,
+  );
+  const sessions = snapshot.bgpSessions
+    .map(sessionStatus)
+    .map((session) =>
+      isDown(session.node, { speakers, notReady }) ? { ...session, ...UNKNOWN_SESSION } : session,
+    );
+  const leaders = leaderStatusesOf(snapshot, { speakers, notReady, sessions });
+  const cluster = new ClusterInfo({
+    namespace: snapshot.namespace,
+    nodes,
+    notReady,
+    config: config.config,
+    bgp: bgp.config,
+    sessions,
+    speakers,
+    speakerStatuses: snapshot.speakerStatuses,
+    externalIpUsers: externalIpUsers(snapshot.services, speakers.settings.loadBalancerClass),
+    localSharers: localSharersOf(snapshot.services, snapshot.bgpStatuses),
+  });
+  const services = entriesOf(snapshot, cluster, leaders);
+  const table = tableOf(services, cluster);
+  return {
+    snapshot,
+    cluster,
+    downNodes,
+    staleRoutes: staleRoutesOf(snapshot, cluster.parts, downNodes),
+    unreachableNodes,
+    errors: [...config.errors, ...bgp.errors],
+    services,
+    table,
+    leaders: leadersOf(leaders, table),
+    moves: movesOf(snapshot.speakerStatuses),
+  };
+}
+
+/**
+ * Finds out which nodes and speakers work, by combining Kubernetes' view with the speakers'
+ * reports.
+ */
+function livenessOf(
+  snapshot: Snapshot,
+): Pick<ClusterParts, "speakers" | "notReady"> &
+  Pick<ClusterView, "downNodes" | "unreachableNodes"> {
+  const controller = controllerSettingsOf(snapshot.configurationStates);
+  const speakers = speakerSummaryOf(snapshot, controller);
+  const withLiveKubelet = reportsWithLiveKubeletOf(snapshot.configurationStates);
+  const reports = reportsOf(snapshot.speakerStatuses, withLiveKubelet);
+  const notReady = snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name);
+  // No speaker is left to report the last node. Once Kubernetes knows, its word is enough.
+  const unplugged = new Map(
+    [...(snapshot.unplugged ?? [])].filter(
+      ([node]) => !isDown(node, { speakers, notReady: new Set(notReady) }),
+    ),
+  );
+  const voted = [...unplugged, ...downNodesOf(reports, speakers.ready.difference(unplugged))];
+  const names = new Set(snapshot.nodes.map(({ metadata }) => metadata.name));
+  const downNodes = new Map(voted.filter(([node]) => names.has(node)));
+  const ready = [...speakers.ready].filter((node) => !downNodes.has(node));
+  const unreachable = [...unreachableNodesOf(reports, speakers.ready)].filter(
+    (node) => names.has(node) && !notReady.includes(node),
+  );
+  return {
+    downNodes,
+    unreachableNodes: unreachable.toSorted(),
+    notReady: new Set([...notReady, ...downNodes.keys()]),
+    speakers: { ...speakers, ready: new Set(ready) },
+  };
+}
+
+/**
+ * Returns the ServiceL2Status of each Service's current leader, by "namespace/name". It leaves out
+ * the statuses that a failed speaker has left behind.
+ */
+function leaderStatusesOf(
+  { l2Statuses, speakerStatuses, services, pods }: Snapshot,
+  nodes: Pick<ClusterParts, "speakers" | "notReady" | "sessions">,
+): ReadonlyMap<string, LeaderStatus> {
+  const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
+  const countUnreachableReports = unreachableReportCounterOf(speakerStatuses, nodes.speakers.ready);
+  const counts = ({ node, service }: LeaderStatus): boolean => {
+    if (keepsVips(node, nodes, countUnreachableReports)) return true;
+    if (!mayBeProxied(node, nodes)) return false;
+    const object = servicesByKey.get(service);
+    return object === undefined || isAnnouncedPerController(object, pods);
+  };
+  const statuses = l2Statuses.map(leaderStatus).filter(counts);
+  const byService = Map.groupBy(statuses, ({ service }) => service);
+  const leaders = [...byService.values()].flatMap(
+    (each) => leaderAmong(each, countUnreachableReports) ?? [],
+  );
+  return new Map(leaders.map((status) => [status.service, status]));
+}
+
+function entriesOf(
+  snapshot: Snapshot,
+  cluster: ClusterInfo,
+  leaders: ReadonlyMap<string, LeaderStatus>,
+): ReadonlyMap<string, ServiceEntry> {
+  const slices = Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice);
+  const routes = Map.groupBy(
+    snapshot.bgpStatuses
+      .map(routeStatus)
+      .filter(({ node, peers }) => peers.length > 0 && !isDown(node, cluster.parts)),
+    ({ service }) => service,
+  );
+  const { loadBalancerClass } = cluster.parts.speakers.settings;
+  const entries = snapshot.services
+    .filter(
+      ({ spec }) => spec.type === "LoadBalancer" && spec.loadBalancerClass === loadBalancerClass,
+    )
+    .map((object): [string, ServiceEntry] => {
+      const key = keyOf(object);
+      const backends = backendsOf(object, slices.get(key) ?? []);
+      const planned = (routes.get(key) ?? []).toSorted((a, b) => compareText(a.node, b.node));
+      const sent = sentRoutes(planned, backends.info.ingress, cluster);
+      return [key, { object, ...backends, leader: leaders.get(key), routes: planned, sent }];
+    });
+  return new Map(entries.sort(([a], [b]) => compareText(a, b)));
+}
+
+/** The address table that the speakers compute for these Services. */
+export function tableOf(
+  services: ReadonlyMap<string, ServiceEntry>,
+  { coverage }: ClusterInfo,
+): AddressTable {
+  const table = new AddressTable();
+  table.apply(
+    [...services].map(([key, { info, serving }]): TableChange => {
+      const eligibility = eligibilityOf(info, serving, coverage);
+      return [key, eligibility.kind === "announce" ? eligibility : undefined];
+    }),
+  );
+  return table;
+}
+
+function leadersOf(
+  statuses: ReadonlyMap<string, LeaderStatus>,
+  table: AddressTable,
+): ReadonlyMap<string, string> {
+  const leaders = new Map<string, string>();
+  for (const [key, { node }] of statuses) {
+    const group = table.firstRowOf(key)?.group;
+    if (group !== undefined) leaders.set(group, node);
+  }
+  return leaders;
+}
