@@ -3,7 +3,8 @@ import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
 import { encodeOpen, type OpenMessage } from "./open-message.ts";
-import { BgpSession, type SessionOutput } from "./session.ts";
+import type { SessionOutput } from "./session-events.ts";
+import { BgpSession } from "./session.ts";
 import type { SessionSettings } from "./settings.ts";
 
 /** The settings of the session, unless a test changes them. */

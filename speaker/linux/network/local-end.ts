@@ -9,7 +9,7 @@ import {
   type IpAddress,
   type IpFamily,
 } from "../../../lib/net/ip-address.ts";
-import type { LocalEnd } from "../../bgp/session.ts";
+import type { LocalEnd } from "../../bgp/session-events.ts";
 
 /** What makes an address a better or worse next hop than the others of its interface. */
 export interface NextHopHints {
