@@ -28,6 +28,7 @@ export const QUANTITIES = {
   answeringAgain: { title: "time from a power failure until all VIPs answer", unit: "s" },
   routed: { title: "time from the start until the router has all routes", unit: "s" },
   withdrawn: { title: "longest time until a route ends, with 100 pools", unit: "s" },
+  marked: { title: "time until a dead node's 30 pods are marked", unit: "s" },
   newCreated: { title: "time to create 1,000 new Services", unit: "s" },
   newAssigned: { title: "time until 1,000 new Services have an address", unit: "s" },
   newAnswering: { title: "time until 1,000 new Services answer", unit: "s" },

@@ -67,6 +67,7 @@ async function measure(product: Product, services: ServiceGroup): Promise<void> 
   if (runs("costs") && runs("churn")) await trial.churn();
   if (runs("power")) await trial.cutPower();
   if (runs("costs") && runs("restart")) await trial.restartController();
+  if (runs("down") && product === "Herald") await trial.killNode();
   await trial.stop();
 }
 

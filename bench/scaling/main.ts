@@ -9,13 +9,14 @@
  * - `--runs=3`: how often each time of the speakers is measured.
  * - `--nodes=3`: the number of speakers.
  * - `--node-options=--cpu-prof,--cpu-prof-dir=/tmp/profiles`: for Herald's programs.
- * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `new`, `bgp`, or
- *   `withdrawal`. Without `costs`, the run measures only times, and is much shorter.
+ * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `down`, `new`,
+ *   `bgp`, or `withdrawal`. Without `costs`, a run measures only times, and is much shorter.
  *
  * To profile a start, use perf. `--cpu-prof` also counts the time that threads wait in the kernel:
  *
  *     perf record --all-cpus -g node bench/scaling/main.ts --sizes=1000 --only=herald \
- *       --skip=churn,restart,new --node-options=--perf-basic-prof,--interpreted-frames-native-stack
+ *       --skip=churn,restart,down,new \
+ *       --node-options=--perf-basic-prof,--interpreted-frames-native-stack
  *     perf report --comms=MainThread,packet,V8Worker
  *
  * This file makes the network. `inside.ts` does the rest, on the control host.

@@ -18,6 +18,10 @@ const TIMES: readonly (readonly [string, Key])[] = [
     { role: "speaker", quantity: "newAnswering", size: 100 },
   ],
   ["A pod is gone, until its route ends", { role: "speaker", quantity: "withdrawn", size: 1000 }],
+  [
+    "A node dies among 5,000 Services, until its 30 pods are marked",
+    { role: "controller", quantity: "marked", size: 5000 },
+  ],
 ];
 
 const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle"];
@@ -30,7 +34,8 @@ function bothSizes(title: string, role: Key["role"], quantity: Quantity): [strin
 export function speedTable(figures: readonly Figure[]): string {
   const rows = TIMES.flatMap(([title, key]) => {
     const [herald, metalLb] = valuesOf(figures, key);
-    if (herald === undefined || metalLb === undefined) return [];
+    if (herald === undefined) return [];
+    if (metalLb === undefined) return [[title, `${round(herald)} s`, "-", "-"]];
     return [[title, `${round(herald)} s`, `${round(metalLb)} s`, (herald / metalLb).toFixed(2)]];
   });
   return markdownTable(["", ...PRODUCTS, "Share"], rows);

@@ -11,6 +11,7 @@ import { CRD_FOLDER } from "../../lab/cluster/herald-workloads.ts";
 import { BACKEND_HOST, type Host, hostsOf, namespaceOf } from "../../lab/cluster/hosts.ts";
 import { nsenterArgv, ProcessTable } from "../../lab/cluster/processes.ts";
 import { type LabFolder, type LabState, labFolder } from "../../lab/cluster/state.ts";
+import { reconfigureHost, setCable } from "../../lab/cluster/topology.ts";
 import { Api } from "../../lab/kubelet/api.ts";
 import { NodeStatusReporter } from "../../lab/kubelet/node-status.ts";
 import { grantCpuRequest } from "../../lab/kubelet/pod-program.ts";
@@ -92,6 +93,14 @@ export class Testbed {
   kubectl(...args: readonly string[]): string {
     const argv = [`--kubeconfig=${this.folder.kubeconfig}`, ...args];
     return execFileSync(programPath("kubectl"), argv, { encoding: "utf8" });
+  }
+
+  /** Takes the node off the network while `work` runs. */
+  async whileUnplugged({ name }: Host, work: () => Promise<void>): Promise<void> {
+    await setCable(this.#state.name, name, "down");
+    await work();
+    await setCable(this.#state.name, name, "up");
+    await reconfigureHost(this.#state.name, hostsOf(this.#state.nodeCount), name);
   }
 
   /** Saves all objects for `restore`. */

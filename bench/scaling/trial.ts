@@ -11,6 +11,7 @@ import { memoryOf } from "../process-memory.ts";
 import { wantedRuns } from "../samples.ts";
 import { untilAllAnswer } from "./arp-client.ts";
 import { isWrite, summarize } from "./audit-log.ts";
+import { createPolicy, PODS_ON_NODE, runPodsOn } from "./down-node.ts";
 import type { Product, Quantity, Role } from "./figures.ts";
 import { Program } from "./programs.ts";
 import type { Router } from "./router.ts";
@@ -18,6 +19,7 @@ import type { Testbed } from "./testbed.ts";
 import {
   createServices,
   endPods,
+  evacuate,
   type ServiceGroup,
   INTERNAL_SERVICES,
   NEW_SERVICES,
@@ -77,7 +79,7 @@ export class Trial {
    */
   async start(): Promise<void> {
     const begin = await this.#startController();
-    const assignedAt = await this.#untilAssigned(this.#services, begin);
+    const assignedAt = await this.#untilWritten("services/status", this.#services, begin);
     this.#report("controller", "assigned", (assignedAt - begin) / 1000);
     await this.#untilQuiet();
     await this.#timeStarts("answering", "servicel2statuses", () => this.#untilAllAnswer());
@@ -131,6 +133,33 @@ export class Trial {
     }
   }
 
+  /**
+   * Lets the last node die while it leads its share of the VIPs, and measures the time until the
+   * controller has marked the last of its pods as not ready.
+   */
+  async killNode(): Promise<void> {
+    const testbed = this.#testbed;
+    const node = testbed.host(`node${testbed.nodes.length}`);
+    await createPolicy(testbed);
+    await this.#stop(this.#speakers, 0);
+    await evacuate(testbed, this.#services, node);
+    for (let run = 0; run < RUNS; run++) {
+      await runPodsOn(testbed, this.#services, node);
+      this.#launch([...this.#standbys, ...this.#speakers].filter((it) => !this.#running.has(it)));
+      await this.#untilAllAnswer();
+      await this.#untilStatuses(this.#services.count);
+      await this.#untilQuiet(SHORT_QUIET_MS);
+      const begin = Date.now();
+      await testbed.whileUnplugged(node, async () => {
+        await this.#stop(this.#speakers.slice(-1), 0);
+        const pods = { name: this.#services.name, count: PODS_ON_NODE };
+        const markedAt = await this.#untilWritten("pods/status", pods, begin);
+        this.#report("controller", "marked", (markedAt - begin) / 1000);
+        await this.#stop(this.#speakers, 0);
+      });
+    }
+  }
+
   /** Measures what the start has cost when every status is written, and then the idle cost. */
   async measureCosts(): Promise<void> {
     await this.#untilQuiet();
@@ -179,7 +208,7 @@ export class Trial {
     const begin = Date.now();
     const [createdAt, assignedAt, answeredAt] = await Promise.all([
       createServices(this.#testbed, NEW_SERVICES).then(Date.now),
-      this.#untilAssigned(NEW_SERVICES, begin),
+      this.#untilWritten("services/status", NEW_SERVICES, begin),
       untilAllAnswer(this.#testbed, vipsOf(NEW_SERVICES)),
     ]);
     this.#report("controller", "newCreated", (createdAt - begin) / 1000);
@@ -253,21 +282,25 @@ export class Trial {
   }
 
   /**
-   * Waits until each Service of the group has a status, and returns when the last one got it (Unix
-   * ms).
+   * Waits until the resource, such as "services/status", is written for each object of the group,
+   * and returns the time of the last write (Unix ms).
    */
-  #untilAssigned(group: ServiceGroup, since: number): Promise<number> {
-    const lastAssignment = async (): Promise<number | undefined> => {
+  #untilWritten(
+    resource: string,
+    group: Pick<ServiceGroup, "name" | "count">,
+    since: number,
+  ): Promise<number> {
+    const lastWrite = async (): Promise<number | undefined> => {
       this.#controller.expectRunning();
-      const assigned = new Set<string>();
-      for (const { resource, name, code, at } of await this.#testbed.audit.since(since)) {
-        const isStatus = resource === "services/status" && code === 200;
-        if (isStatus && name.startsWith(group.name)) assigned.add(name);
-        if (assigned.size === group.count) return at;
+      const written = new Set<string>();
+      for (const request of await this.#testbed.audit.since(since)) {
+        const isWritten = request.resource === resource && isWrite(request) && request.code === 200;
+        if (isWritten && request.name.startsWith(group.name)) written.add(request.name);
+        if (written.size === group.count) return request.at;
       }
       return undefined;
     };
-    return poll(lastAssignment, { timeoutMs: TIMEOUT_MS, what: "all addresses" });
+    return poll(lastWrite, { timeoutMs: TIMEOUT_MS, what: `all writes of ${resource}` });
   }
 
   /** Waits until no program has written for some time, and none is busy. */

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
-import { CLIENT_HOST } from "../../lab/cluster/hosts.ts";
+import { CLIENT_HOST, type Host } from "../../lab/cluster/hosts.ts";
 import type { ApiObject } from "../../lab/kubelet/api.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { ASN } from "./router.ts";
@@ -110,6 +110,34 @@ export async function endPods(
     index,
     pods.map((pod) => Object.assign(pod, { conditions })),
   );
+}
+
+/** Moves the pods of all Services of the group from this node to the others. */
+export function evacuate(testbed: Testbed, group: ServiceGroup, node: Host): Promise<void> {
+  return inParallel(indexes(0, group.count), (index) =>
+    placePods(testbed, group, index, { awayFrom: node, first: {} }),
+  );
+}
+
+/** Puts a Service's pods on other nodes than `awayFrom`. `first` overrides its first endpoint. */
+export async function placePods(
+  testbed: Testbed,
+  group: ServiceGroup,
+  index: number,
+  { awayFrom, first }: { readonly awayFrom: Host; readonly first: object },
+): Promise<void> {
+  const nodes = testbed.nodes.filter(({ name }) => name !== awayFrom.name);
+  const [endpoint, ...others] = endpoints({ nodes }, group, index, 0);
+  await patchSlice(testbed, group, index, [{ ...endpoint, ...first }, ...others]);
+}
+
+/** The namespace, the start of the name, and the IP address of a Service's first pod. */
+export function firstPodOf(
+  group: ServiceGroup,
+  index: number,
+): Record<"namespace" | "generateName" | "ip", string> {
+  const generateName = podPrefixOf(group, index);
+  return { namespace: teamOf(index), generateName, ip: podIpOf(index * PODS_PER_SERVICE, 0) };
 }
 
 /** Creates the Services of the group from this index on, each with its EndpointSlice. */
@@ -233,7 +261,7 @@ function sliceMetadata({ metadata }: ApiObject, group: ServiceGroup, index: numb
 
 /** The endpoints of a Service after its first pod was replaced this many times. */
 function endpoints(
-  { nodes }: Testbed,
+  { nodes }: Pick<Testbed, "nodes">,
   group: ServiceGroup,
   index: number,
   replaced: number,
@@ -241,15 +269,23 @@ function endpoints(
   return indexes(0, PODS_PER_SERVICE).map((replica) => {
     const serial = index * PODS_PER_SERVICE + replica;
     const generation = replica === 0 ? replaced : 0;
-    const name = `${nameOf(group, index)}-7d9c6b5f48-${replica}x${generation}`;
+    const name = `${podPrefixOf(group, index)}${replica}x${generation}`;
     const uid = generation === 0 ? stableUid(serial) : randomUUID();
     return {
-      addresses: [`10.${128 + generation}.${serial >> 8}.${serial & 255}`],
+      addresses: [podIpOf(serial, generation)],
       conditions: { ready: true, serving: true, terminating: false },
       nodeName: nodes[(index + replica + generation) % nodes.length]?.name,
       targetRef: { kind: "Pod", namespace: teamOf(index), name, uid },
     };
   });
+}
+
+function podPrefixOf(group: ServiceGroup, index: number): string {
+  return `${nameOf(group, index)}-7d9c6b5f48-`;
+}
+
+function podIpOf(serial: number, generation: number): string {
+  return `10.${128 + generation}.${serial >> 8}.${serial & 255}`;
 }
 
 function stableUid(serial: number): string {
