@@ -15,6 +15,7 @@ import {
   serviceBgpStatuses,
   serviceL2Statuses,
   services,
+  STATUS_SERVICE_LABEL,
 } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { Cluster, clusterWith, NAMESPACE, ownedBy } from "./cluster-fake.ts";
@@ -71,7 +72,8 @@ function emptySlice({ client }: Cluster): void {
 function announced(peers?: string[], node = "b", namespace = NAMESPACE): Step {
   const status = { node, serviceNamespace: "default", serviceName: "web", peers };
   const type = peers === undefined ? serviceL2Statuses : serviceBgpStatuses;
-  return ({ client }) => client.put(type, { metadata: { namespace, name: node }, status });
+  const metadata = { namespace, name: node, labels: { [STATUS_SERVICE_LABEL]: "web" } };
+  return ({ client }) => client.put(type, { metadata, status });
 }
 
 function fails(

@@ -148,13 +148,13 @@ export class ReadinessRestorer {
    */
   async #restore(node: Followed, processId: string | undefined): Promise<WorkResult> {
     const { client, clock, slices, namespace, nodeStates, unreachable } = this.#options;
-    const [{ items }, workloads, announcers] = await Promise.all([
+    const [{ items }, workloads] = await Promise.all([
       client.list(nodes, { fieldSelector: `metadata.name=${node.name}` }),
       readWorkloads(client, new Set([node.name])),
-      readAnnouncers(client, namespace),
     ]);
     // Kubernetes itself keeps the pods of a Node that isn't ready out of Services.
     if (items.every(isNotReady)) return "done";
+    const announcers = await readAnnouncers(client, namespace, workloads.services);
     const ready: Pod[] = [];
     const count = { restored: 0, left: 0 };
     const isUnreachable = unreachable().has(node.name);

@@ -8,6 +8,8 @@ import {
   type CustomResource,
   type EndpointSlice,
   endpointSlices,
+  keyOf,
+  type KubeObject,
   type Pod,
   pods,
   type ResourceType,
@@ -15,17 +17,29 @@ import {
   serviceBgpStatuses,
   serviceL2Statuses,
   services,
+  splitKey,
+  STATUS_SERVICE_LABEL,
 } from "../../lib/kube/objects.ts";
 import { identityOf, stripFor } from "../../lib/kube/strip.ts";
+import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import { leaderStatus, routeStatus } from "../../lib/status/parse-statuses.ts";
 
-/** The Services and EndpointSlices of the whole cluster, reduced to the fields that are needed. */
+/**
+ * A request for one Service costs about as much as this number of Services in a list. So if more
+ * than this share of all Services is needed, as in a small cluster, one list of all is quicker. It
+ * also bounds the requests that forged slices can cause.
+ */
+const SERVICES_PER_REQUEST = 10;
+/** The most names in a label selector, so that a request's URL stays below 8 kB. */
+const MAX_SELECTED_NAMES = 100;
+
+/** The Services that have an endpoint on certain nodes, reduced to the fields that are needed. */
 export interface Workloads {
-  /** All Services, not only Herald's. */
+  /** All such Services, not only Herald's. */
   readonly services: readonly Service[];
   /**
-   * All EndpointSlices. To save memory, only those with an endpoint on one of the nodes given to
-   * `readWorkloads` are complete. The other slices lack their addresses.
+   * All EndpointSlices. To save memory, only those with an endpoint on one of the nodes are
+   * complete. The other slices lack their addresses.
    */
   readonly slices: readonly EndpointSlice[];
 }
@@ -39,7 +53,7 @@ export interface Announcer {
 }
 
 /**
- * Lists all Services and EndpointSlices, with full endpoints for the slices that involve `nodes`.
+ * Lists all EndpointSlices, and reads the Services that have an endpoint on one of the nodes.
  *
  * @throws KubeError
  */
@@ -47,23 +61,42 @@ export async function readWorkloads(
   client: KubeClient,
   nodes: ReadonlySet<string>,
 ): Promise<Workloads> {
-  const [serviceList, sliceList] = await Promise.all([
-    client.list(services, { transform: (object) => stripService(object as Service) }),
-    client.list(endpointSlices, {
-      transform: (object) => stripSlice(object as EndpointSlice, nodes),
-    }),
-  ]);
-  return { services: serviceList.items, slices: sliceList.items };
+  const { items: slices } = await client.list(endpointSlices, {
+    transform: (object) => stripSlice(object as EndpointSlice, nodes),
+  });
+  const affected = slices.filter((slice) => hasEndpointOn(slice, nodes));
+  const keys = new Set(affected.flatMap((slice) => serviceKeyOfSlice(slice) ?? []));
+  // The controller may list Services, but not get them. A list by name is as quick.
+  const byName = [...keys].map(splitKey).map(({ namespace, name }) => {
+    return { namespace, fieldSelector: `metadata.name=${name}` };
+  });
+  const selections = keys.size * SERVICES_PER_REQUEST > slices.length ? [{}] : byName;
+  const transform = (object: KubeObject): Service => stripService(object as Service);
+  const lists = await Promise.all(
+    selections.map((selection) => client.list(services, { ...selection, transform })),
+  );
+  const found = lists.flatMap(({ items }) => items);
+  return { services: found.filter((service) => keys.has(keyOf(service))), slices };
 }
 
 /**
- * Reads which nodes announce which Services, from the status objects in Herald's namespace.
+ * Reads which nodes announce these Services, from the status objects in Herald's namespace. That
+ * matters only with the policy Local, so the result can lack the other Services.
  *
  * @throws KubeError
  */
-export async function readAnnouncers(client: KubeClient, namespace: string): Promise<Announcer[]> {
+export async function readAnnouncers(
+  client: KubeClient,
+  namespace: string,
+  wanted: readonly Service[],
+): Promise<Announcer[]> {
+  const local = wanted.filter(({ spec }) => spec.externalTrafficPolicy === "Local");
+  const names = [...new Set(local.map(({ metadata }) => metadata.name))];
+  if (names.length === 0) return [];
+  const labelSelector =
+    names.length > MAX_SELECTED_NAMES ? undefined : `${STATUS_SERVICE_LABEL} in (${names.join()})`;
   const list = (type: ResourceType<CustomResource>): Promise<CustomResource[]> =>
-    listOptional(client, type, { namespace, transform: stripStatus });
+    listOptional(client, type, { namespace, labelSelector, transform: stripStatus });
   const [leaders, routes] = await Promise.all([list(serviceL2Statuses), list(serviceBgpStatuses)]);
   const announcer =
     (protocol: Announcer["protocol"]) =>
@@ -105,11 +138,14 @@ function stripService({ metadata, spec }: Service): Service {
   };
 }
 
+function hasEndpointOn({ endpoints }: EndpointSlice, nodes: ReadonlySet<string>): boolean {
+  return (endpoints ?? []).some(({ nodeName }) => nodeName !== undefined && nodes.has(nodeName));
+}
+
 function stripSlice(slice: EndpointSlice, nodes: ReadonlySet<string>): EndpointSlice {
   const { metadata, addressType, ports } = slice;
   const all = slice.endpoints ?? [];
-  const isAffected = all.some(({ nodeName }) => nodeName !== undefined && nodes.has(nodeName));
-  const endpoints = isAffected
+  const endpoints = hasEndpointOn(slice, nodes)
     ? all
     : all.map(({ nodeName = "", conditions = {} }) => ({ nodeName, conditions, addresses: [] }));
   const labels = metadata.labels ?? {};

@@ -8,7 +8,7 @@
 import { compareText } from "../../../../lib/compare-text.ts";
 import type { Change } from "../../../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../../../lib/kube/objects-by-service.ts";
-import type { CustomResource } from "../../../../lib/kube/objects.ts";
+import { type CustomResource, STATUS_SERVICE_LABEL } from "../../../../lib/kube/objects.ts";
 import { identityOf } from "../../../../lib/kube/strip.ts";
 import { type Clock, rfc3339Seconds, type Timer } from "../../../../lib/runtime/clock.ts";
 import type { LeadReason } from "../../../election/election-protocol.ts";
@@ -17,7 +17,6 @@ import {
   isHeraldName,
   NODE_LABEL,
   objectName,
-  STATUS_SERVICE_LABEL,
   SERVICE_NAMESPACE_LABEL,
   serviceStatus,
   type StatusObjects,
