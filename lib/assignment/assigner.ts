@@ -162,16 +162,27 @@ export class Assigner {
    * @param asked The Services that have had their turn, or are having it.
    */
   decide(service: Service, turn: Turn, asked = new Set<string>()): ServiceDecision {
+    asked.add(keyOf(service));
+    // The Service can be offered each address of a large pool in turn, too many for a recursion.
+    for (;;) {
+      const decision = decideService(service, this.#read(service), {
+        allocator: this.#options.allocator,
+        isInGracePeriod: turn.isInGracePeriod(keyOf(service)),
+        requestOf: (key) => this.#requestOf(key),
+        isChecked: this.#options.isChecked,
+        wallMs: turn.wallMs,
+      });
+      if (!this.#askFormerOwners(decision, turn, asked)) return decision;
+    }
+  }
+
+  /**
+   * Gives a turn to the Services that have lost an address which is new to the decision's Service.
+   * Returns whether there were any, in which case the decision may be outdated.
+   */
+  #askFormerOwners(decision: ServiceDecision, turn: Turn, asked: Set<string>): boolean {
     const { allocator, services: cache } = this.#options;
-    const decision = decideService(service, this.#read(service), {
-      allocator,
-      isInGracePeriod: turn.isInGracePeriod(keyOf(service)),
-      requestOf: (key) => this.#requestOf(key),
-      isChecked: this.#options.isChecked,
-      wallMs: turn.wallMs,
-    });
     const had = [allocator.allocations.get(decision.service), allocator.formerOf(decision.service)];
-    asked.add(decision.service);
     for (const address of decision.allocation?.addresses ?? []) {
       if (had.some((each) => includesAddress(each?.addresses ?? [], address))) continue;
       let hasAsked = false;
@@ -182,9 +193,9 @@ export class Assigner {
         const ofOwner = this.decide(owner, turn, asked);
         if (includesAddress(ofOwner.allocation?.addresses ?? [], address)) turn.giveBack(ofOwner);
       }
-      if (hasAsked) return this.decide(service, turn, asked);
+      if (hasAsked) return true;
     }
-    return decision;
+    return false;
   }
 
   #adopt(service: Service): void {

@@ -223,3 +223,20 @@ describe("WorkQueue", () => {
     expect(started).toEqual(["a"]);
   });
 });
+
+test("urgent keys go first, in their order, also if they were queued before", async () => {
+  const urgent = new Set<string>();
+  const { clock, queue } = setUp({ isUrgent: (key) => urgent.has(key) });
+  for (const key of ["a", "b", "c"]) queue.add(key);
+  for (const key of ["d", "b"]) {
+    urgent.add(key);
+    queue.add(key);
+  }
+  const done: string[] = [];
+  queue.run(async (key) => {
+    done.push(key);
+    return "done";
+  });
+  await clock.advance(1);
+  expect(done).toEqual(["d", "b", "a", "c"]);
+});
