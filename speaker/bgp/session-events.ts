@@ -55,6 +55,8 @@ export type SessionOutput =
    */
   | { readonly kind: "connect"; readonly followsReset: boolean }
   | { readonly kind: "send"; readonly bytes: Uint8Array }
+  /** End the connection whenever the router's TCP accepts no data for this long. */
+  | { readonly kind: "limitSending"; readonly ms: number }
   | { readonly kind: "close" }
   /** `BgpSession.status` may have changed. */
   | { readonly kind: "changed" };

@@ -207,20 +207,29 @@ describe("the timers of a BGP session", () => {
     expect(fixture.now).toBe(5000);
   });
 
-  test("sends keepalives three times in the shorter hold time, and ends a silent session", () => {
-    const fixture = new SessionWithRouter();
-    fixture.establish({ holdTimeSeconds: 9 });
-    const start = fixture.now;
-    for (const seconds of [3, 6]) {
-      expect(fixture.timeout().messages.map(({ type }) => type)).toEqual([MessageType.keepalive]);
-      expect(fixture.now - start).toBe(seconds * 1000);
-    }
-    const { messages, kinds } = fixture.timeout();
-    expect(fixture.now - start).toBe(9000);
-    expect(kinds).toEqual(["send", "close"]);
-    expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toMatchObject({ code: 4 });
-    expect(fixture.session.status.problem).toBe("The router sent nothing for 9 s.");
-  });
+  test.each([
+    { holdTimeSeconds: 9, silenceSeconds: 90 },
+    { holdTimeSeconds: 180, silenceSeconds: 180 },
+  ])(
+    "with a hold time of $holdTimeSeconds s, sends keepalives to a silent router for $silenceSeconds s",
+    ({ holdTimeSeconds, silenceSeconds }) => {
+      const fixture = new SessionWithRouter({ holdTimeSeconds: 240, keepaliveTimeSeconds: 80 });
+      fixture.establish({ holdTimeSeconds });
+      const start = fixture.now;
+      const interval = holdTimeSeconds / 3;
+      for (let seconds = interval; seconds < silenceSeconds; seconds += interval) {
+        expect(fixture.timeout().messages.map(({ type }) => type)).toEqual([MessageType.keepalive]);
+        expect(fixture.now - start).toBe(seconds * 1000);
+      }
+      const { messages, kinds } = fixture.timeout();
+      expect(fixture.now - start).toBe(silenceSeconds * 1000);
+      expect(kinds).toEqual(["send", "close"]);
+      expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toMatchObject({ code: 4 });
+      expect(fixture.session.status.problem).toBe(
+        `The router sent nothing for ${silenceSeconds} s.`,
+      );
+    },
+  );
 
   test("has neither a hold timer nor keepalives with a hold time of 0", () => {
     const fixture = new SessionWithRouter();

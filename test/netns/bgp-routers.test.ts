@@ -112,7 +112,6 @@ function planFor(
       sourceAddress: undefined,
       device: undefined,
       password: undefined,
-      sendHoldTimeMs: 180_000,
     },
     settings: {
       asn: 64_512,

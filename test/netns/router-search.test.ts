@@ -70,7 +70,6 @@ function search(node: string): Promise<string> {
           sourceAddress: undefined,
           device: "eth0",
           password: undefined,
-          sendHoldTimeMs: 0,
         },
         {
           onConnected: () => {},

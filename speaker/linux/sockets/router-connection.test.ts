@@ -29,7 +29,6 @@ async function listen(onConnection: (socket: Socket) => void): Promise<RouterTar
     sourceAddress: undefined,
     device: undefined,
     password: undefined,
-    sendHoldTimeMs: 0,
   };
 }
 
@@ -112,10 +111,13 @@ onLinux("a connection to a router", () => {
     const sockets: Socket[] = [];
     const target = await listen((socket) => sockets.push(socket.pause()));
     const reason = await new Promise((onEnd) => {
-      const connection = connect(
-        { ...target, sendHoldTimeMs: 500 },
-        { onConnected: () => connection.send(new Uint8Array(32 << 20)), onEnd },
-      );
+      const connection = connect(target, {
+        onConnected() {
+          connection.limitSending(500);
+          connection.send(new Uint8Array(32 << 20));
+        },
+        onEnd,
+      });
     });
     expect(reason).toBe("no answer");
     for (const socket of sockets) socket.destroy();

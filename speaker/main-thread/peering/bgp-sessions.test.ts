@@ -24,7 +24,6 @@ function to(address: string): SessionPlan {
       sourceAddress: undefined,
       device: undefined,
       password: undefined,
-      sendHoldTimeMs: 180_000,
     },
     settings,
     routes: new Map(),

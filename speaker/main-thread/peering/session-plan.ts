@@ -50,7 +50,7 @@ export class SessionPlanner {
 }
 
 function targetOf(
-  { endpoint, port, sourceAddress, vrf, holdTimeSeconds }: BgpPeer,
+  { endpoint, port, sourceAddress, vrf }: BgpPeer,
   password: string | undefined,
 ): SessionPlan["target"] {
   return {
@@ -59,8 +59,6 @@ function targetOf(
     sourceAddress: sourceAddress === undefined ? undefined : formatIpAddress(sourceAddress),
     device: endpoint.kind === "address" ? vrf : endpoint.name,
     password,
-    // This limit must be longer than the hold time, so that the hold timer expires first.
-    sendHoldTimeMs: 2 * holdTimeSeconds * 1000,
   };
 }
 

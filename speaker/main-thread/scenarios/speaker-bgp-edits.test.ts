@@ -31,6 +31,9 @@ test.each([
   [{ myASN: 65_000 }, { open: { asn: 65_000 } }],
   [{ localASN: 65_001 }, { open: { asn: 65_001 } }],
   [{ holdTime: "9s" }, { open: { holdTimeSeconds: 9 } }],
+  // TCP ends the connection within the hold time, although it counts from the next keepalive.
+  [{ holdTime: "9s" }, { sendLimitMs: 6_000 }],
+  [{ keepaliveTime: "1s", holdTime: "90s" }, { sendLimitMs: 89_000 }],
   [{ keepaliveTime: "3s" }, { open: { holdTimeSeconds: 9 } }],
   [{ routerID: "0.0.0.9" }, { open: { identifier: 9 } }],
   [{ enableGracefulRestart: true }, { open: { gracefulRestart: { seconds: 120 } } }],
@@ -70,7 +73,7 @@ test("the next connection uses an edit that needed no reset", async () => {
   for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
   await cluster.clock.advance(1_000);
   const next = {
-    target: { sendHoldTimeMs: 360_000, wasOwnSession: false },
+    target: { wasOwnSession: false },
     open: { holdTimeSeconds: 180 },
   };
   expect(cluster.router.connections).toMatchObject([next, next]);
