@@ -180,7 +180,7 @@ export function readUniqueStrings(field: Field, what: string): string[] {
  * Reads a boolean. Returns the default `absent` if the field is missing, or if it has another type,
  * which adds an error.
  */
-export function readBoolean(field: Field, absent: boolean): boolean {
+export function readBoolean<Absent>(field: Field, absent: Absent): boolean | Absent {
   if (isAbsent(field.value)) return absent;
   if (typeof field.value === "boolean") return field.value;
   field.errors.add(field.path, `must be true or false, not ${typeName(field.value)}`);

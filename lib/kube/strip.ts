@@ -48,7 +48,7 @@ export interface SpeakerService extends CachedObject, Pick<Service, "status"> {
 
 /** A Node in an informer's cache. It has only the conditions Ready and NetworkUnavailable. */
 export interface CachedNode extends CachedObject, Pick<Node, "status"> {
-  spec?: Pick<Spec<Node>, "unschedulable">;
+  spec?: Pick<Spec<Node>, "unschedulable" | "taints">;
 }
 
 /** A Pod in an informer's cache. It has only the condition Ready. */
@@ -178,8 +178,9 @@ function runningContainersOf({
 function stripNode(object: KubeObject): object {
   const { spec, status } = object as Node;
   if (status === undefined) return {};
+  const kept = defined(spec ?? {}, ["unschedulable", "taints"]);
   return {
-    ...(spec?.unschedulable === true && { spec: { unschedulable: true } }),
+    ...(Object.keys(kept).length > 0 && { spec: kept }),
     status: {
       ...defined(status, ["addresses", "daemonEndpoints"]),
       ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),

@@ -75,6 +75,8 @@ export interface SessionStatus {
   readonly nextHops: Partial<UpdateContext["nextHops"]>;
   /** The negotiated hold time. Undefined unless the session is established. */
   readonly holdTimeSeconds: number | undefined;
+  /** The restart time. Undefined unless the session is established, with graceful restart. */
+  readonly restartSeconds: number | undefined;
   /** Number of prefixes that the peer has from us. */
   readonly prefixesSent: number;
   /** The numbers of sent and of received messages, by type. */

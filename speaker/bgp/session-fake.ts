@@ -16,7 +16,7 @@ export const settings: SessionSettings = {
   keepaliveTimeSeconds: 30,
   connectTimeSeconds: 5,
   families: ["IPv4"],
-  gracefulRestart: false,
+  restartSeconds: undefined,
 };
 /** The router's OPEN, unless a test changes it. */
 export const routerOpen: OpenMessage = {

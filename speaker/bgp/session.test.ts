@@ -419,7 +419,7 @@ describe("the end of a BGP session", () => {
 
   test("stops with a NOTIFICATION, unless the router is to keep the routes", () => {
     for (const keepsRoutes of [false, true]) {
-      const fixture = new SessionWithRouter({ gracefulRestart: true }, [route("192.0.2.1/32")]);
+      const fixture = new SessionWithRouter({ restartSeconds: 120 }, [route("192.0.2.1/32")]);
       fixture.establish();
       expect(fixture.handle({ kind: "stop", keepsRoutes }).kinds).toEqual(
         keepsRoutes ? ["close"] : ["send", "close"],

@@ -33,7 +33,7 @@ export const bgpTargets: readonly FuzzTarget[] = [
         keepaliveTimeSeconds: 30,
         connectTimeSeconds: 5,
         families: ["IPv4", "IPv6"],
-        gracefulRestart: true,
+        restartSeconds: 120,
       } as const;
       const session = new BgpSession(
         settings,

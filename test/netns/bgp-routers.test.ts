@@ -121,7 +121,7 @@ function planFor(
       keepaliveTimeSeconds: 30,
       connectTimeSeconds: 1,
       families: ["IPv4"],
-      gracefulRestart: false,
+      restartSeconds: undefined,
       ...settings,
     },
     routes: new Map([[formatPrefix(ROUTE), ROUTE]]),

@@ -100,6 +100,11 @@ test("reads a ServiceBGPStatus and a BGPSessionState of 0.1.0", () => {
   });
 });
 
+test("reads the restart time of a BGPSessionState", () => {
+  const status = readSamples<Record<string, object>>("next/statuses.yaml")["bgpsessionstate"];
+  expect(sessionStatus({ metadata: { name: "node1" }, status }).restartTimeSeconds).toBe(4);
+});
+
 test("reads a SpeakerStatus of 0.1.0", () => {
   // Readers cast this status without parsing it, so its type must still agree with the sample.
   const expected: SpeakerStatus = {

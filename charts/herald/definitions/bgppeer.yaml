@@ -202,8 +202,10 @@ spec:
                       type: string
                 enableGracefulRestart:
                   description: >-
-                    Enables graceful restart (RFC 4724), so that the peer keeps the routes while a
-                    speaker restarts. This field is immutable.
+                    With graceful restart (RFC 4724), the peer keeps the routes while a speaker
+                    restarts. By default, it does so for 4 s after a crash and for 20 s in an
+                    upgrade, unless bfdProfile is set. true means 120 s, and false turns it off.
+                    You can add or remove this field, but not change it.
                   type: boolean
                   x-kubernetes-validations:
                     - rule: self == oldSelf
@@ -396,8 +398,10 @@ spec:
                   type: string
                 enableGracefulRestart:
                   description: >-
-                    Enables graceful restart (RFC 4724), so that the peer keeps the routes while a
-                    speaker restarts. This field is immutable.
+                    With graceful restart (RFC 4724), the peer keeps the routes while a speaker
+                    restarts. By default, it does so for 4 s after a crash and for 20 s in an
+                    upgrade, unless bfdProfile is set. true means 120 s, and false turns it off.
+                    You can add or remove this field, but not change it.
                   type: boolean
                   x-kubernetes-validations:
                     - rule: self == oldSelf

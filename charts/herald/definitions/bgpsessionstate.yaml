@@ -117,6 +117,11 @@ spec:
                 holdTimeSeconds:
                   description: Hold time that the node and the peer have negotiated. 0 means no limit.
                   type: integer
+                restartTimeSeconds:
+                  description: >-
+                    For how long the peer keeps this node's routes if the speaker crashes. It's
+                    absent unless both ends have agreed on graceful restart.
+                  type: integer
                 prefixesSent:
                   description: Number of prefixes that this node advertises to the peer.
                   type: integer

@@ -25,7 +25,7 @@ describe("a BGPPeer", () => {
       nodeSelectors: [],
       password: undefined,
       bfdProfile: undefined,
-      gracefulRestart: false,
+      gracefulRestart: undefined,
       ebgpMultiHop: false,
       vrf: undefined,
       dualStackAddressFamily: false,

@@ -5,6 +5,7 @@
  */
 import type { Informer } from "../../../lib/kube/informer.ts";
 import type { KubeObject } from "../../../lib/kube/objects.ts";
+import type { CachedNode } from "../../../lib/kube/strip.ts";
 import type { NodeAddressWatcher } from "../node-address.ts";
 import type { BgpAnnouncer } from "../peering/bgp-announcer.ts";
 import type { SpeakerOptions, ThreadListener } from "../speaker-options.ts";
@@ -45,6 +46,7 @@ export interface Components
   readonly informers: readonly (Watcher & Pick<Informer<KubeObject>, "whenSynced">)[];
   readonly speakerStatusWriters: readonly SpeakerStatusWriter[];
   readonly bgp: BgpAnnouncer;
+  readonly ownNode: () => CachedNode | undefined;
   readonly metalLbSpeakers: MetalLbSpeakers;
   readonly nodeAddress: NodeAddressWatcher;
   /** The watchers that tell the leader election about the cluster and the node's network. */
@@ -116,6 +118,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     speakerStatusWriters: [reporters.speakerStatus, reporters.speakerReports],
     statuses: reporters.statuses,
     bgp,
+    ownNode: () => context.informers.nodes.get(options.node),
     metalLbSpeakers,
     nodeAddress,
     watchers: [metalLbSpeakers, ...createElectionWatchers(context, nodeAddress)],

@@ -69,6 +69,7 @@ export function createBgpAnnouncer(
     ...statusOptions,
     connect: options.connectToRouter,
     forwarding: options.forwarding,
+    profile: options.profile,
     uptimeMs: options.uptimeMs,
     hasStaleRules: (node) => context.staleRules.isStale(node),
     hasSpeaker: (node) => context.speakerPods.has(node),

@@ -13,7 +13,7 @@ const settings = {
   keepaliveTimeSeconds: 30,
   connectTimeSeconds: 5,
   families: ["IPv4"],
-  gracefulRestart: false,
+  restartSeconds: undefined,
 } as const;
 
 function to(address: string): SessionPlan {

@@ -1,9 +1,11 @@
 /** The plan of a BGP session: where it connects to, its settings, and its routes. */
 import { hash } from "node:crypto";
 import { type BgpPeer, familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
+import { restartTimesOf, type RestartTimes } from "../../../lib/config/bgp/restart-time.ts";
 import { formatIpAddress, type IpAddress } from "../../../lib/net/ip-address.ts";
 import type { Routes } from "../../../lib/placement/route.ts";
 import type { SessionSettings } from "../../bgp/settings.ts";
+import { type Profile, RESTART_TIMEOUT_MS } from "../../election/timing.ts";
 import type { SessionPlan } from "./bgp-sessions.ts";
 
 type Identifiers = Pick<SessionSettings, "identifier" | "spareIdentifier">;
@@ -15,12 +17,24 @@ const SPARE_IDENTIFIERS = { first: 2 ** 24, count: 126 * 2 ** 24 } as const;
 export class SessionPlanner {
   readonly #node: string;
   readonly #internalIps: () => readonly IpAddress[];
+  readonly #defaultRestart: RestartTimes;
+  /** Which of a peer's restart times the sessions have. */
+  #restart: keyof RestartTimes = "crashSeconds";
   /** The default router ID. It's chosen once, because a change would reset all sessions. */
   #identifier: number | undefined;
 
-  constructor(node: string, internalIps: () => readonly IpAddress[]) {
+  constructor(node: string, profile: Profile, internalIps: () => readonly IpAddress[]) {
     this.#node = node;
     this.#internalIps = internalIps;
+    this.#defaultRestart = {
+      crashSeconds: profile.suspicionTimeoutMs / 1000,
+      plannedSeconds: RESTART_TIMEOUT_MS / 1000,
+    };
+  }
+
+  /** Gives all further plans the restart time of a planned stop. */
+  planRestart(): void {
+    this.#restart = "plannedSeconds";
   }
 
   /** The plan of the session with this peer. */
@@ -30,7 +44,11 @@ export class SessionPlanner {
         ...targetOf(peer, password),
         nodeAddresses: () => this.#internalIps().map(formatIpAddress),
       },
-      settings: settingsOf(peer, this.#identifiersOf(peer)),
+      settings: {
+        ...settingsOf(peer),
+        ...this.#identifiersOf(peer),
+        restartSeconds: restartTimesOf(peer, this.#defaultRestart)?.[this.#restart],
+      },
       routes,
     };
   }
@@ -62,15 +80,13 @@ function targetOf(
   };
 }
 
-function settingsOf(peer: BgpPeer, identifiers: Identifiers): SessionSettings {
+function settingsOf(peer: BgpPeer): Omit<SessionSettings, keyof Identifiers | "restartSeconds"> {
   return {
     asn: peer.localAsn ?? peer.myAsn,
     peerAsn: peer.peerAsn,
-    ...identifiers,
     holdTimeSeconds: peer.holdTimeSeconds,
     keepaliveTimeSeconds: peer.keepaliveTimeSeconds,
     connectTimeSeconds: peer.connectTimeSeconds,
     families: familiesOf(peer),
-    gracefulRestart: peer.gracefulRestart,
   };
 }

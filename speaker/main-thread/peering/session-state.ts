@@ -59,6 +59,7 @@ export function sessionState(facts: SessionFacts, bfd: BfdStatus): object {
       return nextHop === undefined ? { family } : { family, nextHop: formatIpAddress(nextHop) };
     }),
     holdTimeSeconds: status?.holdTimeSeconds ?? null,
+    restartTimeSeconds: status?.restartSeconds ?? null,
     prefixesSent: status?.prefixesSent ?? 0,
     reason: reasonOf(facts) ?? null,
     // A problem of BFD can be why the router refuses the session.

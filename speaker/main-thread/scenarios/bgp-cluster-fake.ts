@@ -5,14 +5,14 @@ import {
   bgpSessionStates,
   l2Advertisements,
 } from "../../../lib/kube/objects.ts";
+import { STOP_MS } from "../../both-threads/stop-times.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 /** The spec of the BGPPeer "router". */
 export const PEER_SPEC = { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" };
 
 /** Starts speakers on node1 and node2, and waits until their sessions are established. */
-export async function startBgpCluster(): Promise<Cluster> {
-  const cluster = new Cluster();
+export async function startBgpCluster(cluster = new Cluster()): Promise<Cluster> {
   const { api } = cluster;
   api.remove(l2Advertisements, { namespace, name: "my-l2-advertise" });
   api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: PEER_SPEC });
@@ -25,7 +25,7 @@ export async function startBgpCluster(): Promise<Cluster> {
 /** Stops all speakers, and advances the fake clock until they have finished. */
 export async function stopCluster(cluster: Cluster): Promise<void> {
   const stops = [...cluster.speakers.values()].map((speaker) => speaker.stop());
-  await cluster.clock.advance(2_000);
+  await cluster.clock.advance(STOP_MS);
   await Promise.all(stops);
 }
 

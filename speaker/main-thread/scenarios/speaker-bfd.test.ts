@@ -68,7 +68,9 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
   test("ends the BGP session at once when the path fails, and connects again", async () => {
     thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: true });
     expect(cluster.router.connections).toHaveLength(1);
-    expect(cluster.logged.find(({ event }) => event === "bgpSessionDown")?.fields).toMatchObject({
+    expect(
+      cluster.logged.findLast(({ event }) => event === "bgpSessionDown")?.fields,
+    ).toMatchObject({
       reason: "BFD reports that the path to the router is down.",
     });
     await cluster.clock.advance(1_000);

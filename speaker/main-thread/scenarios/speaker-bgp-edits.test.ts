@@ -37,6 +37,7 @@ test.each([
   [{ keepaliveTime: "3s" }, { open: { holdTimeSeconds: 9 } }],
   [{ routerID: "0.0.0.9" }, { open: { identifier: 9 } }],
   [{ enableGracefulRestart: true }, { open: { gracefulRestart: { seconds: 120 } } }],
+  [{ enableGracefulRestart: false }, { open: { gracefulRestart: undefined } }],
   [{ dualStackAddressFamily: true }, { open: { families: ["IPv4", "IPv6"] } }],
   [{ peerAddress: "172.20.0.2" }, { target: { address: "172.20.0.2" } }],
   [{ peerAddress: undefined, interface: "eth1" }, { target: { device: "eth1" } }],
@@ -51,7 +52,7 @@ test.each([
 
 test.each([
   [{}, { holdTime: "1m30s", keepaliveTime: "30s", peerPort: 179, localASN: PEER_SPEC.myASN }],
-  [{}, { enableGracefulRestart: false, dualStackAddressFamily: false, ebgpMultiHop: false }],
+  [{}, { dualStackAddressFamily: false, ebgpMultiHop: false }],
   [{}, { password: "", passwordSecret: {}, vrf: "", bfdProfile: "", nodeSelectors: [{}] }],
   [{}, { holdTime: "90s", keepaliveTime: "1s", connectTime: "1s" }],
   [{}, { sourceAddress: "172.20.0.11" }],

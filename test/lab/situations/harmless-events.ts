@@ -63,7 +63,6 @@ const DEFAULTS: Readonly<Record<Mode, Readonly<Record<string, object>>>> = {
       password: "",
       vrf: "",
       ebgpMultiHop: false,
-      enableGracefulRestart: false,
     },
     "bgpadvertisement/router": { peers: [], communities: [], localPref: 0, weightByPods: false },
   },

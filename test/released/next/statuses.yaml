@@ -1,0 +1,3 @@
+# The fields of statuses that are new since the last release.
+bgpsessionstate:
+  restartTimeSeconds: 4
