@@ -3,8 +3,9 @@
  * aggregate. They do if a node without their pods can advertise the aggregate for another Service.
  * A needless host route counts toward a router's prefix limit, and beats another site's aggregate.
  *
- * The decision never depends on endpoints or speakers. EndpointSlices change one by one, so the
- * restart of one pod would otherwise add all host routes for a moment.
+ * The decision never depends on speakers, or on which pods are ready, as long as all pods have all
+ * ports. EndpointSlices change one by one, so the restart of one pod would otherwise add all host
+ * routes for a moment.
  */
 import { familiesOf } from "../config/bgp/bgp-peer.ts";
 import type { BgpConfig } from "../config/bgp/parse-bgp.ts";
@@ -17,6 +18,7 @@ import {
   type ServiceWithEndpoints,
 } from "./bgp-routes.ts";
 import { isUsableForBgp, type NodeInfo } from "./eligibility.ts";
+import { inFamily, servesOn } from "./endpoints.ts";
 import { formatPrefix, type Prefix, prefixOf } from "./route.ts";
 import { advertisementsFor, parseIngress, poolOf } from "./service-pool.ts";
 
@@ -48,7 +50,7 @@ export function withoutNeedlessHostRoutes(
   const exclusive = new Set<string>();
   for (const [text, { family, inside }] of servicesIn(aggregates, managed)) {
     const keys = new Set(inside.map(({ info }) => info.podsKey));
-    if (keys.size === 1 && !keys.has(undefined)) {
+    if (keys.size === 1 && !keys.has(undefined) && !areSplitByPorts(family, inside)) {
       samePods.set(text, inside);
     } else {
       others ??= otherNodes();
@@ -62,6 +64,13 @@ export function withoutNeedlessHostRoutes(
     const isNeedless = replacesRoutesOf !== undefined || exclusive.has(text);
     return isNeedless && each.route.pods === undefined ? [] : each;
   });
+}
+
+/** Whether a node serves one of these Services, while its pods lack the named ports of another. */
+function areSplitByPorts(family: IpFamily, services: readonly ServiceWithEndpoints[]): boolean {
+  const all = services.map(({ serving }) => inFamily(family, serving));
+  const nodes = new Set(all.flatMap(({ withoutPorts = [] }) => withoutPorts));
+  return [...nodes].some((node) => all.some((each) => servesOn(node, each)));
 }
 
 /** The Services that have an address in each of these aggregates, by the aggregate's text. */

@@ -4,6 +4,7 @@ import { parseBgp } from "../config/bgp/parse-bgp.ts";
 import { type EndpointSlice, endpointSlices, type Service } from "../kube/objects.ts";
 import { stripFor, stripServiceForSpeaker } from "../kube/strip.ts";
 import { AddressTable } from "./address-table.ts";
+import { withoutNeedlessHostRoutes } from "./aggregates.ts";
 import { announcementsOf, type ServiceWithEndpoints } from "./bgp-routes.ts";
 import { advertisement, config, node } from "./eligibility-fake.ts";
 import { AdvertisementCoverage, eligibilityOf } from "./eligibility.ts";
@@ -164,4 +165,42 @@ test("a node waits for kube-proxy's rule of a port that it serves", () => {
   const web = served([ALL, slice("b", [DNS])]);
   const ports = ["a", "b"].map((own) => tableOf([web], own).row(IPV4)?.sample?.port);
   expect(ports).toEqual([HTTP.port, DNS.port]);
+});
+
+test.each<[string, EndpointSlice[], EndpointSlice[], boolean]>([
+  [
+    "each has its ports on another node",
+    [ALL, slice("b", null)],
+    [slice("a", null), slice("b", [DNS])],
+    true,
+  ],
+  ["one pod lacks the ports of one", [slice("ab", [HTTP])], [ALL, slice("b", null)], true],
+  ["one pod lacks the ports of both", [ALL, slice("b", null)], [ALL, slice("b", null)], false],
+  ["a node has a pod with the ports, and one without", [ALL], [ALL, slice("a", null)], false],
+  ["one's slice lists a new pod first", [slice("ab", [HTTP])], [ALL], false],
+  ["one has no slice yet", [slice("ab", [HTTP])], [], false],
+  [
+    "one's port is being renamed",
+    [slice("ab", [HTTP])],
+    [ALL, slice("b", [{ name: "old" }])],
+    false,
+  ],
+])("two Services with one selector in an aggregate, if %s", (_, first, second, hasHostRoute) => {
+  const pools = [{ metadata: { name: "pool" }, spec: { addresses: ["172.20.255.0/24"] } }];
+  const advertisements = [{ metadata: { name: "all" }, spec: { aggregationLength: 29 } }];
+  const peers = [
+    { metadata: { name: "router" }, spec: { myASN: 1, peerASN: 2, peerAddress: "10.0.0.1" } },
+  ];
+  const bgp = parseBgp({ pools, advertisements, peers }, "any").config;
+  const context = { config: config(), bgp, node: node("a"), options: optionsOf("a") };
+  const services = [served(first), served(second, ["172.20.255.201"], "dns")].map(
+    ({ info, serving }) => ({ info: { ...info, podsKey: "same" }, serving }),
+  );
+  const possible = services.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
+  const sent = withoutNeedlessHostRoutes(possible, services, context, () => ({
+    nodes: [node("b")],
+    bgp,
+  }));
+  expect(possible.some(({ route }) => route.length === 32)).toBe(true);
+  expect(sent.some(({ route }) => route.length === 32)).toBe(hasHostRoute);
 });

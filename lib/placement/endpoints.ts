@@ -17,6 +17,8 @@ export interface ServingEndpoints {
   readonly outdated?: ReadonlySet<string>;
   /** With the policy Local: the endpoints of each port that has any, in each IP family. */
   readonly portGroups?: readonly PortGroup[];
+  /** With the policy Local: the nodes whose selected pods have none of the Service's ports. */
+  readonly withoutPorts?: readonly string[];
   /** With the policy Local: the endpoints of each IP family, if both families have some. */
   readonly families?: Readonly<Record<IpFamily, ServingEndpoints>>;
 }
@@ -110,7 +112,12 @@ function usedByKubeProxy(
       serving: groups.length === 1 ? all : servingEndpointsOf(endpointsIn(group.indexes)),
     }))
     .filter(({ serving }) => serving.any);
-  return { family, endpoints, portGroups, serving: { ...all, portGroups } };
+  // Kubernetes lists a pod that has none of the named target ports in a slice without ports.
+  const withoutPorts = ofFamily
+    .flatMap((slice) => (slice.listed.size === 0 ? slice.endpoints : []))
+    .flatMap(({ nodeName = "" }) => (servesOn(nodeName, all) ? [] : nodeName));
+  const serving = { ...all, portGroups, ...(withoutPorts.length > 0 && { withoutPorts }) };
+  return { family, endpoints, portGroups, serving };
 }
 
 function portKeyOf({ name = "", protocol = "TCP" }: { name?: string; protocol?: string }): string {

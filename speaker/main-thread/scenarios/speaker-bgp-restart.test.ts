@@ -32,8 +32,9 @@ function editPod({ api }: Cluster, edit: (pod: Pod) => Pod): void {
 async function stopNode1(cluster: Cluster, { isDeleted }: { isDeleted: boolean }): Promise<object> {
   const { router, clock, speakers } = cluster;
   const deletionTimestamp = "2026-01-01T00:00:00Z";
-  if (isDeleted)
+  if (isDeleted) {
     editPod(cluster, (pod) => ({ ...pod, metadata: { ...pod.metadata, deletionTimestamp } }));
+  }
   await clock.advance(10);
   const known = new Set(router.connections);
   const { notifications } = router;
