@@ -5,10 +5,12 @@
  *
  * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
  * each situation, and reports the median outage and the most cuts. `--only=bgp` selects all
- * situations with BGP, and `--only=bgp-nodes` those in which a node or a speaker fails. To record
- * the results, pass the same options to `node bench/main.ts situations`.
+ * situations with BGP, `--only=bgp-nodes` those in which a node fails, and `--only=bgp-restarts`
+ * those that show for how long routes stay. To record the results, pass the same options to `node
+ * bench/main.ts situations`.
  */
 import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
+import { RESTART_SITUATIONS } from "../test/lab/situations/bgp/restart-situations.ts";
 import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/fixture/testbed.ts";
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
 import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
@@ -31,6 +33,7 @@ for (const result of results) {
 function situationsNamed(name: string): readonly Situation[] {
   if (name === "bgp") return BGP_SITUATIONS;
   if (name === "bgp-nodes") return BGP_NODE_SITUATIONS;
+  if (name === "bgp-restarts") return RESTART_SITUATIONS;
   const situation = all.find((each) => each.name === name);
   if (situation) return [situation];
   const known = all.map((each) => each.name).join(", ");
@@ -86,6 +89,10 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
     unit: "",
     samples,
   });
+  if (situation.endsRoutes) {
+    const value = secondsOf(median.faultMs);
+    printFigure({ ...figure, case: `${figure.case}, until its routes end`, metric: name, value });
+  }
   // With ECMP, only some connections fail, so the last failure can come later than the total outage
   // suggests.
   if (BGP_NODE_SITUATIONS.includes(situation)) {

@@ -82,7 +82,9 @@ export class PodProgram {
     if (this.#wanted) return;
     this.#wanted = true;
     this.#backoffMs = FIRST_BACKOFF_MS;
-    this.#launch();
+    const { pullMs } = this.#override;
+    if (pullMs === undefined || this.#starts > 0) this.#launch();
+    else this.#launchAfter(pullMs);
   }
 
   /** Stops the program. */
@@ -148,11 +150,15 @@ export class PodProgram {
   }
 
   #scheduleLaunch(): void {
+    this.#launchAfter(this.#backoffMs);
+    this.#backoffMs = Math.min(this.#backoffMs * 2, MAX_BACKOFF_MS);
+  }
+
+  #launchAfter(ms: number): void {
     this.#again = setTimeout(() => {
       this.#launch();
       this.#options.changed();
-    }, this.#backoffMs);
-    this.#backoffMs = Math.min(this.#backoffMs * 2, MAX_BACKOFF_MS);
+    }, ms);
   }
 
   #scheduleProbe(delayMs: number): void {

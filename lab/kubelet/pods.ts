@@ -73,6 +73,8 @@ export interface ProgramOverride {
   readonly args?: readonly string[];
   /** Environment variables that override the container's. */
   readonly env?: Readonly<Record<string, string>>;
+  /** How long the node pulls the image before the program's first start. */
+  readonly pullMs?: number;
   /** Time between two readiness probes while the program is ready. The default is 3 s. */
   readonly probeIntervalMs?: number;
   /** Replaces the content of these files in the pod's Secret volumes, by key. */

@@ -211,7 +211,7 @@ describe("the timers of a BGP session", () => {
     { holdTimeSeconds: 9, silenceSeconds: 90 },
     { holdTimeSeconds: 180, silenceSeconds: 180 },
   ])(
-    "with a hold time of $holdTimeSeconds s, sends keepalives to a silent router for $silenceSeconds s",
+    "with a hold time of $holdTimeSeconds s, tolerates a silent router for $silenceSeconds s",
     ({ holdTimeSeconds, silenceSeconds }) => {
       const fixture = new SessionWithRouter({ holdTimeSeconds: 240, keepaliveTimeSeconds: 80 });
       fixture.establish({ holdTimeSeconds });

@@ -89,7 +89,7 @@ test("a shutdown ends the routes at once", async () => {
   expect(await stopNode1(await startBgpCluster(), { isDeleted: false })).toEqual(ENDED);
 });
 
-test("a router that doesn't help gets no reconnect, neither for an edit nor for a stop", async () => {
+test("a router that doesn't help gets no reconnect for an edit or a stop", async () => {
   const cluster = new Cluster();
   cluster.router.helpsWithRestarts = false;
   await startBgpCluster(cluster);

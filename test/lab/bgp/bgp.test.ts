@@ -183,7 +183,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
             async () =>
               assert.match(
                 await frr.show(`bgp neighbors ${node}`),
-                /Graceful Restart Capability: advertised and received/,
+                /Remote Restart timer is 120 seconds/,
               ),
             { ...WITHIN, what: `graceful restart with ${node}` },
           );

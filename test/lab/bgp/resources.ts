@@ -10,6 +10,7 @@ interface SessionState {
   readonly addressFamilies: readonly { readonly nextHop?: string }[];
   readonly since: string;
   readonly holdTimeSeconds?: number;
+  readonly restartTimeSeconds?: number;
   readonly prefixesSent: number;
   readonly lastError: string;
 }

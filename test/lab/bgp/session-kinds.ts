@@ -9,6 +9,7 @@ import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
+import { pause } from "../../../lab/poll.ts";
 import { nodeNamed, pool } from "../../../lab/resources.ts";
 import { clear } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
@@ -413,8 +414,48 @@ export function testSessionKinds(lab: () => Lab): void {
     });
   });
 
+  test("without BFD, a rolling update takes no route from any kind of session", async () => {
+    const withoutBfd = ["no neighbor cable bfd", "no neighbor 172.20.0.13 bfd"];
+    await frr.run("configure terminal", "router bgp 64513", ...withoutBfd);
+    await deletePeers("multihop");
+    for (const name of ["ipv6", "internal", "unnumbered"]) {
+      await patch(lab(), `bgppeer/${name}`, { spec: { bfdProfile: null } });
+    }
+    const expectPaths = async (): Promise<void> => {
+      for (const [route, count] of [
+        [`ipv4 unicast ${IPV4}/32`, 4],
+        [`ipv6 unicast ${IPV6}/128`, 2],
+      ]) {
+        const { paths = [] } = JSON.parse(await frr.show(`bgp ${route} json`)) as {
+          paths?: Path[];
+        };
+        assert.equal(paths.length, count, `paths of ${route}`);
+      }
+    };
+    const expectSessions = async (): Promise<void> => {
+      const times = (await sessions(lab())).map(({ restartTimeSeconds }) => restartTimeSeconds);
+      assert.deepEqual(times, [4, 4, 4, 4]);
+      await expectPaths();
+    };
+    await eventually(expectSessions, { ...WITHIN, what: "sessions with graceful restart" });
+
+    const workload = ["daemonset/speaker", "-n", "metallb-system"];
+    await lab().kubectl(["rollout", "restart", ...workload]);
+    const rolledOut = lab().kubectl(["rollout", "status", ...workload, "--timeout=120s"]);
+    onTestFinished(async () => void (await rolledOut));
+    do await expectPaths();
+    while ((await Promise.race([rolledOut, pause(100)])) === undefined);
+  });
+
   async function deletePeers(...names: string[]): Promise<void> {
-    await lab().kubectl(["delete", "bgppeer", ...names, "-n", "metallb-system"]);
+    await lab().kubectl([
+      "delete",
+      "bgppeer",
+      ...names,
+      "--ignore-not-found",
+      "-n",
+      "metallb-system",
+    ]);
     await eventually(async () => assert.equal((await sessions(lab())).length, PEERS.length), {
       ...WITHIN,
       what: "the end of their sessions",

@@ -3,10 +3,9 @@
  * node that is down as not ready. The kubelet takes 10 seconds to revert such a mark, so a mark
  * that outlasts its cause shows as an outage.
  */
-import { silenceSwitch } from "../../../lab/cluster/link-faults.ts";
 import { HOSTNAME_LABEL } from "../../../lab/kubelet/pods.ts";
 import { pause } from "../../../lab/poll.ts";
-import { powerOff, replaceSpeakers } from "./fixture/faults.ts";
+import { pauseNode, powerOff, replaceSpeakers } from "./fixture/faults.ts";
 import type { SituationFixture } from "./fixture/fixture.ts";
 import type { Situation } from "./situation.ts";
 
@@ -50,7 +49,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
     mayCut: { through: ["node1"] },
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
-    fault: (fixture) => pauseNode(fixture, "node1"),
+    fault: (fixture) => pauseNode(fixture, "node1", PAUSE_MS),
     watchSeconds: 2,
   },
   {
@@ -61,9 +60,9 @@ export const POD_SITUATIONS: readonly Situation[] = [
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
     async fault(fixture) {
-      await pauseNode(fixture, "node1");
+      await pauseNode(fixture, "node1", PAUSE_MS);
       await pause(1_000);
-      await pauseNode(fixture, "node2");
+      await pauseNode(fixture, "node2", PAUSE_MS);
     },
     watchSeconds: 2,
   },
@@ -76,7 +75,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
     services: { ipv4Only: true, spec: { selector } },
     network: runPods,
     async fault(fixture) {
-      await pauseNode(fixture, "node1");
+      await pauseNode(fixture, "node1", PAUSE_MS);
       await pause(1_000);
       await powerOff(fixture, "node2");
     },
@@ -92,7 +91,7 @@ export const POD_SITUATIONS: readonly Situation[] = [
       advertisement: { nodeSelectors: [{ matchLabels: { [HOSTNAME_LABEL]: "node1" } }] },
     },
     network: runPods,
-    fault: (fixture) => pauseNode(fixture, "node1"),
+    fault: (fixture) => pauseNode(fixture, "node1", PAUSE_MS),
     watchSeconds: 2,
   },
 ];
@@ -115,15 +114,4 @@ export async function runPods({ lab }: SituationFixture): Promise<void> {
     );
     await lab.kubectl(["rollout", "status", `deployment/${name}`, "--timeout=90s"]);
   }
-}
-
-/**
- * Pauses a node as a hypervisor pauses a VM for a snapshot: the node sends no frame, and its
- * speaker doesn't run.
- */
-async function pauseNode({ lab, testbed }: SituationFixture, node: string): Promise<void> {
-  await silenceSwitch(lab.name, [node], PAUSE_MS);
-  testbed.signalSpeakers([node], "SIGSTOP");
-  await pause(PAUSE_MS);
-  testbed.signalSpeakers([node], "SIGCONT");
 }

@@ -36,10 +36,17 @@ const TESTED_ELSEWHERE = [
   "clients-switch-named",
 ];
 /**
- * The BGP situations of `make test-e2e`: two faults of a node, a reset by the router, and a reset
- * by Herald. test/lab/bgp/ has further tests of BFD, restarts, and upgrades.
+ * The BGP situations of `make test-e2e`: two faults of a node, a reset by the router, a reset by
+ * Herald, and an upgrade behind BIRD. test/lab/bgp/ has further tests of BFD, restarts, and
+ * upgrades.
  */
-const TESTED_WITH_BGP = ["bgp-reboot", "bgp-stopped-agent", "bgp-resets", "bgp-hold-time"];
+const TESTED_WITH_BGP = [
+  "bgp-reboot",
+  "bgp-stopped-agent",
+  "bgp-resets",
+  "bgp-hold-time",
+  "bgp-upgrade-bird",
+];
 const ALL = [...SITUATIONS, ...BGP_SITUATIONS];
 const IN_E2E = [
   ...SITUATIONS.filter(({ name }) => !TESTED_ELSEWHERE.includes(name)),

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { beNotReady } from "../fixture/faults.ts";
 import type { Situation } from "../situation.ts";
 import { SITUATIONS } from "../situations.ts";
+import { RESTART_SITUATIONS } from "./restart-situations.ts";
 import { behindRouter } from "./routed-network.ts";
 import { ROUTER_SITUATIONS } from "./router-situations.ts";
 
@@ -38,14 +39,16 @@ export const BGP_NODE_SITUATIONS: readonly Situation[] = [
     ...overBgp("not-ready", "a node is NotReady for 22 s, and still forwards"),
     fault: (fixture) => beNotReady(fixture, "node1", 22_000),
   },
-  { ...overBgp("crash", "a speaker crashes and restarts"), mayCut: "all" },
   { ...overBgp("pause", "a node with one of two pods pauses for 2 s"), mayCut: "none" },
-  { ...overBgp("upgrade", "a rolling update replaces the speakers"), mayCut: "all" },
   overBgp("stuck-upgrade", "an upgrade is stuck, because a new speaker doesn't start"),
 ];
 
 /** All situations with BGP: the faults of nodes and speakers, and those of the router. */
-export const BGP_SITUATIONS: readonly Situation[] = [...BGP_NODE_SITUATIONS, ...ROUTER_SITUATIONS];
+export const BGP_SITUATIONS: readonly Situation[] = [
+  ...BGP_NODE_SITUATIONS,
+  ...RESTART_SITUATIONS,
+  ...ROUTER_SITUATIONS,
+];
 
 /** The layer 2 situation with this name, changed to run behind a BGP router. */
 function overBgp(name: string, title: string, peer: keyof typeof VARIANTS = "guide"): Situation {

@@ -24,10 +24,15 @@ export const ROUTER = CLIENT;
 export const REMOTE_CLIENT = "remote";
 
 /**
- * The value of `fib_multipath_hash_fields` with which Linux chooses an ECMP next hop by both IP
- * addresses, the protocol, and both ports.
+ * The sysctls with which Linux chooses an ECMP next hop by both IP addresses, the protocol, and
+ * both ports. By default, it routes all traffic between two addresses to the same next hop. Policy
+ * 1 would use the hash of the client's socket, which a veth passes on, and which changes with a
+ * retransmission.
  */
-const ADDRESSES_AND_PORTS = 0x37;
+export const ECMP_BY_PORTS = {
+  "net.ipv4.fib_multipath_hash_fields": 0x37,
+  "net.ipv4.fib_multipath_hash_policy": 3,
+} as const;
 
 /** A routing daemon, FRR or BIRD, on the router's host. */
 export interface Router {
@@ -134,11 +139,9 @@ async function routeOverBgp(fixture: SituationFixture, router: Router, peer: Pee
   for (const node of lab.nodes) {
     await lab.exec(node, ["conntrack", "--delete", "--src=198.51.100.2"]);
   }
-  // By default, Linux routes all traffic between two addresses to the same next hop. Hash policy 3
-  // includes the ports. Policy 1 would use the hash of the client's socket instead, which a veth
-  // passes on, and which changes with a retransmission.
-  await fixture.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_fields", ADDRESSES_AND_PORTS);
-  await fixture.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 3);
+  for (const [name, value] of Object.entries(ECMP_BY_PORTS)) {
+    await fixture.sysctl(ROUTER, name, value);
+  }
   fixture.onUndo(() => router.stop());
   await router.start();
   const kinds = "bgppeers,bgpadvertisements,bfdprofiles";
@@ -188,9 +191,13 @@ export async function expectNextHops(
 }
 
 /** Waits until the router has this many next hops for each VIP. */
-function untilNextHops(fixture: SituationFixture, count: number): Promise<void> {
+export function untilNextHops(
+  fixture: SituationFixture,
+  count: number,
+  timeoutMs = SETUP_MS,
+): Promise<void> {
   return eventually(() => expectNextHops(fixture, count), {
-    timeoutMs: SETUP_MS,
+    timeoutMs,
     what: "the router's routes",
   });
 }

@@ -3,8 +3,6 @@ import assert from "node:assert/strict";
 import { setCable } from "../../../../lab/cluster/topology.ts";
 import { eventually } from "../../../../lab/eventually.ts";
 import { pause } from "../../../../lab/poll.ts";
-import { Bird } from "../../bgp/routers.ts";
-import { replaceSpeakers } from "../fixture/faults.ts";
 import { SETUP_MS, type SituationFixture } from "../fixture/fixture.ts";
 import type { Situation } from "../situation.ts";
 import { NODES } from "../situations.ts";
@@ -21,8 +19,8 @@ import {
 } from "./routed-network.ts";
 
 /** The short form of a situation with BGP. `situationOf` turns it into a full `Situation`. */
-interface RouterSituation
-  extends Pick<Situation, "name" | "title" | "mayCut">, Partial<Pick<Routing, "peer" | "router">> {
+export interface RouterSituation
+  extends Omit<Situation, "fault">, Partial<Pick<Routing, "peer" | "router">> {
   /** The Services have the traffic policy Local, and one pod on node1. */
   readonly isLocal?: true;
   /**
@@ -33,7 +31,7 @@ interface RouterSituation
   readonly hasRestarted?: true;
   /**
    * Injects the fault, once the router has all next hops. At the end of the situation, the router
-   * must have them again.
+   * must have them again, unless the fault `endsRoutes`. It can return a further `Expectation`.
    */
   readonly fault: (fixture: SituationFixture, router: Router) => Promise<unknown>;
 }
@@ -101,14 +99,6 @@ const SITUATIONS: readonly RouterSituation[] = [
     fault: (_fixture, bird) => restart(bird, 13_000),
   },
   {
-    name: "bgp-router-pauses",
-    title: "BGP with a hold time of 9 s: BIRD pauses for 20 s",
-    mayCut: "all",
-    peer: "guide",
-    router: birdOf,
-    fault: ({ lab }) => new Bird(lab, ROUTER).pause(20_000),
-  },
-  {
     name: "bgp-router-link",
     title: "BGP: the router's link goes down three times, for 1 s each",
     mayCut: "all",
@@ -166,22 +156,18 @@ const SITUATIONS: readonly RouterSituation[] = [
       );
     },
   },
-  {
-    name: "bgp-upgrade-local",
-    title: "BGP: a rolling update replaces the speakers, and a `Local` Service has one pod",
-    isLocal: true,
-    fault: replaceSpeakers,
-  },
 ];
 
 /** The situations in which the router, a link, or a BGP session fails or changes. */
 export const ROUTER_SITUATIONS: readonly Situation[] = SITUATIONS.map(situationOf);
 
-function situationOf(situation: RouterSituation): Situation {
+/** The full form of a situation with BGP. */
+export function situationOf(situation: RouterSituation): Situation {
   const { peer = "default", router = frrFor(peer), isLocal, fault } = situation;
   const spec = isLocal ? { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } } : {};
   const hops = isLocal ? 1 : NODES;
   const plain: Situation = {
+    watchSeconds: 2,
     ...situation,
     services: { spec },
     async network(fixture) {
@@ -190,10 +176,12 @@ function situationOf(situation: RouterSituation): Situation {
       await fixture.testbed.deploy(LOCAL_APP, "node1");
     },
     async fault(fixture) {
-      await fault(fixture, router(fixture));
-      return () => expectNextHops(fixture, hops);
+      const expectation = await fault(fixture, router(fixture));
+      return async () => {
+        if (typeof expectation === "function") await expectation();
+        await expectNextHops(fixture, situation.endsRoutes ? hops - 1 : hops);
+      };
     },
-    watchSeconds: 2,
   };
   const routed = behindRouter(plain, { peer, router, hops });
   return {
