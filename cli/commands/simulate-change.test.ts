@@ -165,8 +165,8 @@ describe("simulate apply", () => {
   test("the reason why a new Service isn't announced doesn't name its IP", async () => {
     const objects = [manifest("new"), own("BGPAdvertisement", "bgp", { peers: ["ruter"] })];
     const { out } = await run("apply -f file", objects, { ...WITH_BGP, l2Advertisements: [] });
-    expect(out).toContain("No router gets a route to its new IP. BGPAdvertisement");
-    expect(out).toContain("No router gets a route to 10.0.0.1.");
+    expect(out).toContain("No router gets a route to its new IP, because");
+    expect(out).toContain("No router gets a route to 10.0.0.1, because");
   });
 
   test("the reason why a Service stays pending doesn't name the new IP of another", async () => {

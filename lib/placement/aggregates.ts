@@ -7,7 +7,6 @@
  * ports. EndpointSlices change one by one, so the restart of one pod would otherwise add all host
  * routes for a moment.
  */
-import { familiesOf } from "../config/bgp/bgp-peer.ts";
 import type { BgpConfig } from "../config/bgp/parse-bgp.ts";
 import { matchesAny } from "../config/label-selector.ts";
 import type { IpFamily } from "../net/ip-address.ts";
@@ -19,6 +18,7 @@ import {
 } from "./bgp-routes.ts";
 import { isUsableForBgp, type NodeInfo } from "./eligibility.ts";
 import { inFamily, servesOn } from "./endpoints.ts";
+import { reaches } from "./route-peers.ts";
 import { formatPrefix, type Prefix, prefixOf } from "./route.ts";
 import { advertisementsFor, parseIngress, poolOf } from "./service-pool.ts";
 
@@ -104,13 +104,11 @@ function mayAdvertiseAny(
   return services.some(({ info }) => {
     const pool = poolOf(config, info, parseIngress(info.ingress) ?? []);
     const advertisements = pool ? advertisementsFor(info, pool, bgp.advertisements) : [];
-    return advertisements.some(({ name, nodeSelectors, peers: names }) => {
+    return advertisements.some((advertisement) => {
+      const { name, nodeSelectors } = advertisement;
       if (checked.has(name)) return false;
       checked.add(name);
-      const peers = [...bgp.peers.values()].filter(
-        (peer) =>
-          familiesOf(peer).includes(family) && (names.length === 0 || names.includes(peer.name)),
-      );
+      const peers = [...bgp.peers.values()].filter((peer) => reaches(peer, advertisement, family));
       return nodes
         .filter((node) => isUsableForBgp(node, options) && matchesAny(nodeSelectors, node.labels))
         .some(({ labels }) => peers.some((peer) => matchesAny(peer.nodeSelectors, labels)));

@@ -4,19 +4,13 @@
  */
 import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { formatCommunity } from "../../../lib/config/bgp/community.ts";
-import { parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
-import { withoutNeedlessHostRoutes } from "../../../lib/placement/aggregates.ts";
-import { backupLevelOf, withBackupRoutes } from "../../../lib/placement/backup-routes.ts";
-import { type BgpAnnouncement, routesTo } from "../../../lib/placement/bgp-routes.ts";
-import {
-  DEFAULT_LOCAL_PREF,
-  formatPrefix,
-  prefixOf,
-  type Route,
-} from "../../../lib/placement/route.ts";
+import { formatIpAddress } from "../../../lib/net/ip-address.ts";
+import { backupLevelOf } from "../../../lib/placement/backup-routes.ts";
+import { routesTo } from "../../../lib/placement/bgp-routes.ts";
+import { DEFAULT_LOCAL_PREF, formatPrefix, type Route } from "../../../lib/placement/route.ts";
 import { parseIngress } from "../../../lib/placement/service-pool.ts";
 import { type BgpNode, BgpPrediction } from "../serving/bgp-prediction.ts";
-import { bgpResourcesOf, type ClusterView, type ServiceEntry } from "../view/cluster-view.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A route that a node sends to some of its peers. */
 export interface RouteReport {
@@ -39,23 +33,16 @@ export function routesOf(key: string, view: ClusterView): RouteReport[] {
   const entry = view.services.get(key);
   if (entry === undefined || entry.sent.length === 0) return [];
   const bgp = new BgpPrediction(view);
-  const own = bgp.advertisersOf(entry).flatMap(({ announcements }) => announcements);
-  const services = servicesInPrefixesOf(own, view);
+  const addresses = (parseIngress(entry.info.ingress) ?? []).map(formatIpAddress);
   const byNode = Map.groupBy(
-    services.flatMap((each) => bgp.advertisersOf(each)),
+    addresses.flatMap((address) => bgp.routesTo(address)),
     ({ node }) => node.name,
   );
-  const ofAllNodes = parseBgp(bgpResourcesOf(view.snapshot), []).config;
   return entry.sent.flatMap(({ node: name, peers }) => {
     const advertisers = byNode.get(name) ?? [];
     const node = advertisers[0]?.node;
     if (node === undefined) return [];
-    const possible = advertisers.flatMap(({ announcements }) => announcements);
-    const needed = withoutNeedlessHostRoutes(possible, services, node.context, () => ({
-      nodes: view.cluster.parts.nodes.filter((each) => each.name !== name),
-      bgp: ofAllNodes,
-    }));
-    const all = withBackupRoutes(needed, services, node.context, new Set());
+    const all = advertisers.flatMap(({ announcements }) => announcements);
     const reports = node.peers
       .filter((peer) => peers.includes(peer.name))
       .flatMap((peer) => {
@@ -66,24 +53,6 @@ export function routesOf(key: string, view: ClusterView): RouteReport[] {
       });
     return withPeersJoined(reports);
   });
-}
-
-/** The Services that can affect these routes, because they have an address in one of them. */
-function servicesInPrefixesOf(
-  announcements: readonly BgpAnnouncement[],
-  { services }: ClusterView,
-): ServiceEntry[] {
-  const prefixes = [
-    ...new Map(announcements.map(({ route }) => [formatPrefix(route), route])).values(),
-  ];
-  return [...services.values()].filter(({ info }) =>
-    (parseIngress(info.ingress) ?? []).some((address) =>
-      prefixes.some(
-        ({ family, value, length }) =>
-          family === address.family && prefixOf(address, length).value === value,
-      ),
-    ),
-  );
 }
 
 function reportOf(route: Route, node: BgpNode, peer: BgpPeer): RouteReport {

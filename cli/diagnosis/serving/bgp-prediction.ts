@@ -1,10 +1,10 @@
 /** Predicts the BGP routes of each node, with the functions that the speakers use. */
-import { type BgpPeer, familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
-import { parseBgp, resourcesForNode } from "../../../lib/config/bgp/parse-bgp.ts";
+import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
+import { type BgpConfig, parseBgp, resourcesForNode } from "../../../lib/config/bgp/parse-bgp.ts";
 import { configText } from "../../../lib/config/config.ts";
 import { matchesAny } from "../../../lib/config/label-selector.ts";
-import { familyOf } from "../../../lib/net/ip-address.ts";
-import { backupLevelOf, withBackupRoutes } from "../../../lib/placement/backup-routes.ts";
+import { familyBits, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { backupLevelOf } from "../../../lib/placement/backup-routes.ts";
 import {
   announcementsOf,
   type BgpAnnouncement,
@@ -12,6 +12,10 @@ import {
   type ServiceWithEndpoints,
 } from "../../../lib/placement/bgp-routes.ts";
 import { isUsableForBgp, type NodeInfo } from "../../../lib/placement/eligibility.ts";
+import { routesOfNode } from "../../../lib/placement/node-routes.ts";
+import { reaches } from "../../../lib/placement/route-peers.ts";
+import { formatPrefix, prefixOf } from "../../../lib/placement/route.ts";
+import { parseIngress } from "../../../lib/placement/service-pool.ts";
 import { bgpResourcesOf, type ClusterView } from "../view/cluster-view.ts";
 
 /** A node, and the BGP configuration as its speaker reads it. */
@@ -28,11 +32,21 @@ export interface Advertiser {
   readonly announcements: readonly BgpAnnouncement[];
 }
 
+/** What a node announces in one block of addresses, by the text of the prefix. */
+interface NodeRoutes {
+  readonly node: BgpNode;
+  readonly byPrefix: ReadonlyMap<string, readonly BgpAnnouncement[]>;
+}
+
 /** The BGP routes in one state of a cluster. */
 export class BgpPrediction {
   readonly #view: ClusterView;
   /** The nodes that may advertise routes, grouped by their advertisements. */
   readonly #alike: readonly (readonly BgpNode[])[];
+  /** The Services whose routes can affect each other, by the prefix that `#blockOf` returns. */
+  #blocks: ReadonlyMap<string, readonly { readonly entry: ServiceWithEndpoints }[]> | undefined;
+  readonly #routes = new Map<string, readonly NodeRoutes[]>();
+  #ofAllNodes: BgpConfig | undefined;
 
   constructor(view: ClusterView) {
     this.#view = view;
@@ -41,8 +55,11 @@ export class BgpPrediction {
     const nodes = view.snapshot.bgpAdvertisements.length === 0 ? [] : usable;
     const alike = Map.groupBy(
       nodes.map((node) => bgpNodeOf(node, view)),
-      ({ context: { bgp, node } }) =>
-        configText(bgp.advertisements.filter((ad) => matchesAny(ad.nodeSelectors, node.labels))),
+      ({ context: { bgp, node, cannotForward } }) =>
+        configText([
+          cannotForward,
+          bgp.advertisements.filter((ad) => matchesAny(ad.nodeSelectors, node.labels)),
+        ]),
     );
     this.#alike = [...alike.values()];
   }
@@ -73,32 +90,44 @@ export class BgpPrediction {
   /** Whether the peer gets the route. A session that no speaker reports counts as established. */
   reaches(node: string, peer: BgpPeer, announcement: BgpAnnouncement): boolean {
     const { cluster } = this.#view;
-    if (!isMeantFor(peer, announcement)) return false;
+    const { family } = announcement.route;
+    if (!reaches(peer, announcement, family)) return false;
     const session = cluster.sessionsOf(node).find(({ bgpPeer }) => bgpPeer === peer.name);
     if (session === undefined) return cluster.parts.speakers.ready.has(node);
-    const { family } = announcement.route;
     // A session that isn't configured for the family yet starts again with it.
     const carries = session.nextHops[family] !== undefined || !session.families.includes(family);
     return cluster.parts.speakers.all.has(node) && session.state === "Established" && carries;
   }
 
+  /** For each node, its routes that contain the address, whichever Service they are for. */
+  routesTo(address: string): Advertiser[] {
+    const ip = parseIpAddress(address);
+    const prefixes = this.#lengthsFor(ip).map((length) => formatPrefix(prefixOf(ip, length)));
+    return this.#routesIn(this.#blockOf(ip)).flatMap(({ node, byPrefix }) => {
+      const announcements = prefixes.flatMap((prefix) => byPrefix.get(prefix) ?? []);
+      return announcements.length === 0 ? [] : { node, announcements };
+    });
+  }
+
+  /** Whether a route for another Service can contain the address. */
+  mayOverlap(address: string): boolean {
+    return this.#servicesIn(this.#blockOf(parseIpAddress(address))).length > 1;
+  }
+
   /**
    * The nodes to which routers send the traffic of an address: those with the best routes, apart
-   * from the preferences that advertisements set.
-   *
-   * @param sharers all Services that have the address
+   * from the preferences that advertisements set. Empty unless a node announces this very address.
    */
-  preferredFor(address: string, sharers: readonly ServiceWithEndpoints[]): string[] {
-    const senders = sharers
-      .flatMap((each) => this.advertisersOf(each))
-      .filter((each) => this.sends(each, address));
-    const levels = [...Map.groupBy(senders, ({ node }) => node)].map(([node, own]) => {
-      const all = own.flatMap(({ announcements }) => announcements);
-      const routes = withBackupRoutes(all, sharers, node.context, new Set())
-        .filter(({ ip }) => ip === address)
-        .map(({ route }) => route);
-      const longest = Math.max(...routes.map(({ length }) => length));
-      const used = routes.filter(({ length }) => length === longest);
+  preferredFor(address: string): string[] {
+    const all = this.routesTo(address);
+    if (!all.some((each) => this.sends(each, address))) return [];
+    const levels = all.flatMap(({ node, announcements }) => {
+      const sent = announcements.filter((each) =>
+        node.peers.some((peer) => this.reaches(node.name, peer, each)),
+      );
+      if (sent.length === 0) return [];
+      const longest = Math.max(...sent.map(({ route }) => route.length));
+      const used = sent.map(({ route }) => route).filter(({ length }) => length === longest);
       return { name: node.name, longest, level: Math.min(...used.map(backupLevelOf)) };
     });
     const [best] = levels.toSorted((a, b) => b.longest - a.longest || a.level - b.level);
@@ -106,12 +135,51 @@ export class BgpPrediction {
       .filter(({ longest, level }) => longest === best?.longest && level === best.level)
       .map(({ name }) => name);
   }
-}
 
-/** Whether the configuration gives the route to this peer. */
-export function isMeantFor(peer: BgpPeer, { peers, ip }: BgpAnnouncement): boolean {
-  const isNamed = peers.length === 0 || peers.includes(peer.name);
-  return isNamed && familiesOf(peer).includes(familyOf(ip));
+  /** The lengths that a route to the address can have, the shortest first. */
+  #lengthsFor({ family }: IpAddress): number[] {
+    const { advertisements } = this.#view.cluster.parts.bgp;
+    const lengths = advertisements.map(({ aggregationLength }) => aggregationLength[family]);
+    return [...new Set([...lengths, Number(familyBits(family))])].sort((a, b) => a - b);
+  }
+
+  /** The largest prefix that a route to the address can have. */
+  #blockOf(ip: IpAddress): string {
+    return formatPrefix(prefixOf(ip, Math.min(...this.#lengthsFor(ip))));
+  }
+
+  #servicesIn(block: string): ServiceWithEndpoints[] {
+    this.#blocks ??= Map.groupBy(
+      [...this.#view.services.values()].flatMap((entry) =>
+        (parseIngress(entry.info.ingress) ?? []).map((ip) => ({ entry, ip })),
+      ),
+      ({ ip }) => this.#blockOf(ip),
+    );
+    return (this.#blocks.get(block) ?? []).map(({ entry }) => entry);
+  }
+
+  #routesIn(block: string): readonly NodeRoutes[] {
+    const known = this.#routes.get(block);
+    if (known !== undefined) return known;
+    const { snapshot, cluster } = this.#view;
+    const services = this.#servicesIn(block);
+    const differ = services.some(({ info }) => info.localTraffic);
+    const routes = this.#alike.flatMap((nodes) => {
+      let byPrefix: NodeRoutes["byPrefix"] | undefined;
+      return nodes.map((node) => {
+        if (byPrefix === undefined || differ) {
+          const all = routesOfNode(services, node.context, () => ({
+            nodes: cluster.parts.nodes.filter(({ name }) => name !== node.name),
+            bgp: (this.#ofAllNodes ??= parseBgp(bgpResourcesOf(snapshot), []).config),
+          }));
+          byPrefix = Map.groupBy(all, ({ route }) => formatPrefix(route));
+        }
+        return { node, byPrefix };
+      });
+    });
+    this.#routes.set(block, routes);
+    return routes;
+  }
 }
 
 function bgpNodeOf(node: NodeInfo, { snapshot, cluster, errors }: ClusterView): BgpNode {

@@ -58,7 +58,9 @@ describe("the outcome of a Service", () => {
       endpointSlices: [endpoints("git", "node2"), endpoints("web", "node3")],
     });
     expect(outcomes.isServed("default/git")).toBe(true);
-    expect(outcomes.failureOf(WEB)?.message).toMatch(/^node2 gets the traffic of 10.0.0.1, but/);
+    expect(outcomes.failureOf(WEB)?.message).toMatch(
+      /^node2 gets the traffic of the shared IP 10.0.0.1, but/,
+    );
   });
 
   test.each<[string, Partial<Snapshot>]>([
@@ -71,10 +73,10 @@ describe("the outcome of a Service", () => {
       { ...BGP, bgpAdvertisements: [resource("all", { ipAddressPools: ["pol"] })] },
     ],
     [
-      'BGPAdvertisement "all" names the peer "ruoter", which doesn\'t exist',
+      'only to "ruoter", and no valid BGPPeer has such a name',
       { ...BGP, bgpAdvertisements: [resource("all", { peers: ["ruoter"] })] },
     ],
-    ["There is no valid BGPPeer", { ...BGP, bgpPeers: [] }],
+    ["there is no valid BGPPeer", { ...BGP, bgpPeers: [] }],
     [
       "carry no IPv4 routes",
       { ...BGP, bgpPeers: [resource("router", { ...ROUTER, peerAddress: "fd00::1" })] },

@@ -36,7 +36,6 @@ export interface TrafficNodes {
 export class Outcomes {
   readonly view: ClusterView;
   readonly bgp: BgpPrediction;
-  readonly #sharers: ReadonlyMap<string, readonly { readonly entry: ServiceEntry }[]>;
   readonly #nextHops = new Map<string, readonly string[]>();
   readonly #elections = new Map<string, LeaderPrediction>();
   readonly #outcomes = new Map<string, Outcome>();
@@ -44,10 +43,6 @@ export class Outcomes {
   constructor(view: ClusterView) {
     this.view = view;
     this.bgp = new BgpPrediction(view);
-    const uses = [...view.services.values()].flatMap((entry) =>
-      addressesOf(entry).map((address) => ({ address, entry })),
-    );
-    this.#sharers = Map.groupBy(uses, ({ address }) => address);
   }
 
   /** The outcome of a Service ("namespace/name"). It's empty unless Herald has given it an IP. */
@@ -71,7 +66,7 @@ export class Outcomes {
     const leader = this.leaderOf(key);
     const isSent = this.bgp.advertisersOf(entry).some((each) => this.bgp.sends(each, address));
     const nextHops = isSent ? this.nextHopsOf(address) : [];
-    return explainFailure(entry, address, leader === undefined ? nextHops : [leader], this);
+    return explainFailure(entry, address, leader === undefined ? nextHops : [leader], this.view);
   }
 
   /** The nodes that get the Service's traffic. This takes much longer than `of`. */
@@ -103,8 +98,7 @@ export class Outcomes {
 
   /** The nodes to which routers send the traffic of an address. */
   nextHopsOf(address: string): readonly string[] {
-    const sharers = (this.#sharers.get(address) ?? []).map(({ entry }) => entry);
-    const nodes = this.#nextHops.get(address) ?? this.bgp.preferredFor(address, sharers);
+    const nodes = this.#nextHops.get(address) ?? this.bgp.preferredFor(address);
     this.#nextHops.set(address, nodes);
     return nodes;
   }
@@ -117,7 +111,7 @@ export class Outcomes {
     const bgp = addresses.filter((address) => {
       if (!advertisers.some((each) => this.bgp.sends(each, address))) return false;
       // Only the routes of another Service can draw the traffic to a node without a pod.
-      if (!entry.info.localTraffic || this.#sharers.get(address)?.length === 1) return true;
+      if (!entry.info.localTraffic || !this.bgp.mayOverlap(address)) return true;
       return this.nextHopsOf(address).every((node) => hasPod(entry, address, node));
     });
     const unserved = addresses.filter((each) => !layer2.includes(each) && !bgp.includes(each));
@@ -147,7 +141,7 @@ export function lossOf(key: string, before: Outcomes, after: Outcomes): Explanat
   const entry = after.view.services.get(key);
   if (unrouted === undefined || entry === undefined) return undefined;
   if (after.isLeaderInSubnet(key) !== false) return undefined;
-  return explainLostRoutes(entry, unrouted, after);
+  return explainLostRoutes(entry, unrouted, after.view);
 }
 
 function addressesOf({ info }: ServiceEntry): string[] {

@@ -3,10 +3,9 @@ import fc from "fast-check";
 import * as fake from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import type { Node } from "../../../lib/kube/objects.ts";
-import { withoutNeedlessHostRoutes } from "../../../lib/placement/aggregates.ts";
-import { withBackupRoutes } from "../../../lib/placement/backup-routes.ts";
-import { announcementsOf, routesTo } from "../../../lib/placement/bgp-routes.ts";
+import { routesTo } from "../../../lib/placement/bgp-routes.ts";
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../../lib/placement/exclusion-label.ts";
+import { routesOfNode } from "../../../lib/placement/node-routes.ts";
 import { comparePriorities } from "../../../lib/placement/order.ts";
 import { rank } from "../../../lib/placement/rank.ts";
 import { type ClusterView, viewOf } from "../view/cluster-view.ts";
@@ -172,10 +171,11 @@ function nextHopsOf(address: string, { services, cluster }: ClusterView): string
     .filter(({ name }) => speakers.ready.has(name))
     .flatMap((node) => {
       const context = { config, options, bgp, node };
-      const possible = all.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
       const others = { bgp, nodes: nodes.filter((each) => each !== node) };
-      const needed = withoutNeedlessHostRoutes(possible, all, context, () => others);
-      const routes = routesTo("router", withBackupRoutes(needed, all, context, new Set()));
+      const routes = routesTo(
+        "router",
+        routesOfNode(all, context, () => others),
+      );
       const route = routes.get(`${address}/32`) ?? routes.get("10.0.0.0/24");
       return route ? { node: node.name, cost: route.asPathPrepend - 100 * route.length } : [];
     });

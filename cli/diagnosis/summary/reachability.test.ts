@@ -140,9 +140,12 @@ describe("a Service that no node announces", () => {
   };
 
   test("because there is no BGP session, or none that works", () => {
-    expect(webWith(overBgp)).toMatch(/^NoBgpSession: .*reports a BGP session. Check that a valid/);
+    expect(webWith(overBgp)).toMatch(/^NoBgpSession: .*there is no valid BGPPeer/);
+    expect(webWith({ ...peered, bgpSessions: [] })).toMatch(
+      /^NoBgpSession: .*reports a BGP session. Check that a valid/,
+    );
     expect(
-      webWith({ ...overBgp, bgpSessions: [session("node1", "Connect", "Connection refused.")] }),
+      webWith({ ...peered, bgpSessions: [session("node1", "Connect", "Connection refused.")] }),
     ).toMatch(/^NoBgpSession: .*between node1 and 10.0.0.254: Connection refused/);
   });
 

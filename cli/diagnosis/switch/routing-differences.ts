@@ -2,11 +2,11 @@
  * Where a release of MetalLB sends traffic to other nodes than Herald does with the same resources.
  * A step of the switch evens out each difference, so these are warnings.
  */
-import type { BgpAdvertisement } from "../../../lib/config/bgp/bgp-advertisement.ts";
-import { type BgpPeer, familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
+import { familiesOf } from "../../../lib/config/bgp/bgp-peer.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { EXCLUDE_LABEL, isExcluded, isLastResort } from "../../../lib/placement/exclusion-label.ts";
+import { isAddressedTo } from "../../../lib/placement/route-peers.ts";
 import { shell } from "../../../lib/shell-command.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 import { listOf } from "../../../lib/wording.ts";
@@ -100,7 +100,7 @@ function secondFamily(input: SwitchInput, after: Outcomes): Step[] {
     .filter((peer) => {
       const own = familiesOf({ ...peer, dualStackAddressFamily: false });
       return bgp.advertisements
-        .filter((advertisement) => isSentTo(peer, advertisement))
+        .filter((advertisement) => isAddressedTo(peer.name, advertisement))
         .flatMap(({ pools }) => pools.flatMap((name) => config.pools.get(name)?.ranges ?? []))
         .some(({ family }) => !own.includes(family));
     });
@@ -127,7 +127,9 @@ function localPreference({ metalLb }: SwitchInput, { snapshot, cluster }: Cluste
   const { peers, advertisements } = cluster.parts.bgp;
   const internal = [...peers.values()].filter(({ myAsn, peerAsn }) => myAsn === peerAsn);
   return advertisements
-    .filter((each) => each.localPref === 0 && internal.some((peer) => isSentTo(peer, each)))
+    .filter(
+      (each) => each.localPref === 0 && internal.some((peer) => isAddressedTo(peer.name, each)),
+    )
     .map(({ name }) => ({
       severity: "warning",
       subject: { kind: "BGPAdvertisement", namespace: snapshot.namespace, name },
@@ -137,10 +139,6 @@ function localPreference({ metalLb }: SwitchInput, { snapshot, cluster }: Cluste
         "Routers can then prefer this cluster to another source of the same prefixes.",
       nextStep: "If this cluster is a standby, set a localPref below that of the other routes.",
     }));
-}
-
-function isSentTo({ name }: BgpPeer, { peers }: BgpAdvertisement): boolean {
-  return peers.length === 0 || peers.includes(name);
 }
 
 function lostIn(withoutStep: ClusterView, withStep: Outcomes): string[] {

@@ -30,20 +30,32 @@ export function explainSharedAddress(
   const failing = paths.filter(({ nodes }) => !nodes.some(hasPod));
   const [first] = failing;
   if (first === undefined) return undefined;
-  const [node] = first.nodes;
   const podNodes = [...serving.nodes.keys()].toSorted();
   if (podNodes.length > 0 && podNodes.every((each) => cluster.parts.notReady.has(each))) {
     const message = `The Service has pods only on nodes that are down: ${listOf(podNodes)}.`;
     return unreachable("NoReadyEndpoint", message, "Start those nodes, or move the pods.");
   }
-  const fault = unreachable(
-    "NoPodOnLeader",
-    `${node} gets the traffic of the shared IP ${first.ip}, but has no ready pod of this ` +
-      "Service, whose externalTrafficPolicy is Local.",
-    "Of the applications on this IP that have the policy Local, run all but one as DaemonSets. " +
-      "Or give this Service its own IP, or the policy Cluster, which hides the client's address.",
-  );
+  const fault = explainMissingPod(first.nodes.slice(0, 1), first.ip ?? "", info);
   return { ...fault, extent: failing.length < paths.length ? "degraded" : undefined };
+}
+
+/** Explains that these nodes get the traffic of an IP, but have no pod of the Service. */
+export function explainMissingPod(
+  nodes: readonly string[],
+  ip: string,
+  { sharesAddress }: ServiceState["info"],
+): Unreachable {
+  const [gets, has] = nodes.length === 1 ? ["gets", "has"] : ["get", "have"];
+  return unreachable(
+    "NoPodOnLeader",
+    `${listOf(nodes)} ${gets} the traffic of ${sharesAddress ? "the shared IP " : ""}${ip}, ` +
+      `but ${has} no ready pod of this Service, whose externalTrafficPolicy is Local.`,
+    sharesAddress
+      ? "Of the applications on this IP that have the policy Local, run all but one as " +
+          "DaemonSets. Or give this Service its own IP, or the policy Cluster, which hides the " +
+          "client's address."
+      : "Run a pod there that has an address of each of the Service's IP families.",
+  );
 }
 
 /** The nodes with the best BGP routes to the IP. The other nodes send backup routes. */

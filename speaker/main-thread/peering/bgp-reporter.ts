@@ -10,6 +10,7 @@ import {
 } from "../../../lib/kube/objects.ts";
 import type { BgpAnnouncement } from "../../../lib/placement/bgp-routes.ts";
 import { rank } from "../../../lib/placement/rank.ts";
+import { isAddressedTo } from "../../../lib/placement/route-peers.ts";
 import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import {
@@ -134,7 +135,7 @@ export class BgpReporter {
   ): void {
     const { node } = this.#options;
     const peers = ownPeers.filter((name) =>
-      announcements.some((each) => each.peers.length === 0 || each.peers.includes(name)),
+      announcements.some((each) => isAddressedTo(name, each)),
     );
     const status = peers.length === 0 ? undefined : serviceStatus(node, service, { peers });
     this.#serviceStatuses.set(objectName("bgp", node, service), status);

@@ -2,15 +2,14 @@
  * Chooses this node's routes, and decides when they begin: a new route waits until this node
  * forwards the Service's traffic.
  */
-import { type OtherNodes, withoutNeedlessHostRoutes } from "../../../lib/placement/aggregates.ts";
-import { withBackupRoutes } from "../../../lib/placement/backup-routes.ts";
-import {
-  announcementsOf,
-  type BgpAnnouncement,
-  type BgpContext,
-  type ServiceWithEndpoints,
+import type { OtherNodes } from "../../../lib/placement/aggregates.ts";
+import type {
+  BgpAnnouncement,
+  BgpContext,
+  ServiceWithEndpoints,
 } from "../../../lib/placement/bgp-routes.ts";
 import type { ServiceInfo } from "../../../lib/placement/eligibility.ts";
+import { type DueRoutes, routesOfNode } from "../../../lib/placement/node-routes.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
@@ -61,12 +60,17 @@ export class RouteTiming {
     services: readonly ServiceWithEndpoints[],
     context: BgpContext,
   ): BgpAnnouncement[] {
-    const { clock, otherNodes } = this.#options;
-    const possible = services.flatMap(({ info, serving }) =>
-      announcementsOf(info, serving, context),
+    return routesOfNode(services, context, this.#options.otherNodes, (wanted) =>
+      this.#selectDue(keys, services, wanted),
     );
-    const wanted = withoutNeedlessHostRoutes(possible, services, context, otherNodes);
-    const planned = this.#plan(keys, wanted, clock.now());
+  }
+
+  #selectDue(
+    keys: readonly string[],
+    services: readonly ServiceWithEndpoints[],
+    wanted: readonly BgpAnnouncement[],
+  ): DueRoutes {
+    const planned = this.#plan(keys, wanted, this.#options.clock.now());
     this.#setTimer();
     for (const key of keys) {
       this.#planned.delete(key);
@@ -82,13 +86,11 @@ export class RouteTiming {
     }
     // A new address doesn't count, because it would change the aggregate on all nodes, one by one.
     const late = planned.values().filter((each) => each.isWaiting && each.wasServed);
-    return withBackupRoutes(
+    return {
       // Other Services on the same IP keep their route while one waits.
-      wanted.filter((each) => planned.get(keyOf(each))?.isWaiting === false),
-      services,
-      context,
-      new Set(late.map(({ service }) => service)),
-    );
+      due: wanted.filter((each) => planned.get(keyOf(each))?.isWaiting === false),
+      late: new Set(late.map(({ service }) => service)),
+    };
   }
 
   /** Finds out which routes must wait, because this node doesn't forward their traffic yet. */

@@ -1,0 +1,187 @@
+/** Finds out why no router gets a route to a Service, although some nodes may advertise it. */
+
+import { matchesAny } from "../../config/label-selector.ts";
+import { familyOf } from "../../net/ip-address.ts";
+import { announcementsOf, type BgpAnnouncement } from "../../placement/bgp-routes.ts";
+import type { NodeInfo } from "../../placement/eligibility.ts";
+import { isAddressedTo, reaches } from "../../placement/route-peers.ts";
+import { shell, type ShellCommand } from "../../shell-command.ts";
+import { listPodsCommand } from "../../status/herald-pods.ts";
+import { quoteMistyped } from "../../typing-mistakes.ts";
+import { listOf } from "../../wording.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { isServing } from "../cluster/restarts.ts";
+import { explainMissingFamily, explainUnsent, listSessions } from "./bgp.ts";
+import { type Unreachable, unreachable, unreported } from "./result.ts";
+import { describeAddresses, type ServiceState } from "./service-state.ts";
+
+const OR_REFUSED = "If so, look for updatesFailing in the speakers' logs.";
+
+/** A node, and what the advertisements let it announce, whether or not a peer gets that. */
+export interface AdvertisingNode {
+  readonly node: NodeInfo;
+  readonly announcements: readonly BgpAnnouncement[];
+}
+
+/** The nodes that an advertisement lets announce the Service, or only one of its addresses. */
+export function advertisingNodesOf(
+  { info, serving }: ServiceState,
+  { parts: { nodes, bgp }, coverage: { config, options } }: ClusterInfo,
+  address: string | undefined,
+): AdvertisingNode[] {
+  return (bgp.advertisements.length === 0 ? [] : nodes).flatMap((node) => {
+    const all = announcementsOf(info, serving, { config, options, bgp, node });
+    const announcements = all.filter(({ ip }) => address === undefined || ip === address);
+    return announcements.length === 0 ? [] : { node, announcements };
+  });
+}
+
+/** Why none of these nodes sends a router the route to an address of the Service. */
+export function explainUnrouted(
+  advertisers: readonly AdvertisingNode[],
+  { routes }: ServiceState,
+  cluster: ClusterInfo,
+): Unreachable {
+  const ingress = [...new Set(advertisers.flatMap(ipsOf))];
+  const address = describeAddresses({ ingress });
+  const running = advertisers.filter(({ node }) => isServing(node.name, cluster.parts));
+  if (running.length === 0) return explainNoSpeaker(namesOf(advertisers), address, cluster);
+  const reported = routes.length > 0 ? explainUnsent(routes, { ingress }, cluster) : undefined;
+  if (reported !== undefined) return reported;
+
+  const cause =
+    cluster.parts.arePeersUnknown === true
+      ? explainUnknownPeers(running, address, cluster)
+      : ingress.map((ip) => explainPeers(advertisers, ip, cluster)).find(Boolean);
+  return cause ?? explainSessions(running, ingress, cluster);
+}
+
+/** Explains that only these nodes can announce an address, and that none has a ready speaker. */
+export function explainNoSpeaker(
+  nodes: readonly string[],
+  address: string,
+  { parts }: ClusterInfo,
+): Unreachable {
+  return unreachable(
+    "NoSpeaker",
+    `Only ${listOf(nodes)} can announce ${address}, but no speaker is ready there.`,
+    "Check the speaker pods.",
+    listPodsCommand(parts, "speaker"),
+  );
+}
+
+/** Why no BGPPeer of a running speaker is configured to get the IP. Undefined if one is. */
+function explainPeers(
+  advertisers: readonly AdvertisingNode[],
+  ip: string,
+  cluster: ClusterInfo,
+): Unreachable | undefined {
+  const { bgp, namespace } = cluster.parts;
+  const peers = [...bgp.peers.values()];
+  const family = familyOf(ip);
+  const ofIp = advertisers.filter((each) => ipsOf(each).includes(ip));
+  const withPeer = ofIp.filter(({ node, announcements }) =>
+    peers
+      .filter(({ nodeSelectors }) => matchesAny(nodeSelectors, node.labels))
+      .some((peer) => announcements.some((each) => each.ip === ip && reaches(peer, each, family))),
+  );
+  if (withPeer.some(({ node }) => isServing(node.name, cluster.parts))) return undefined;
+  if (withPeer.length > 0) return explainNoSpeaker(namesOf(withPeer), ip, cluster);
+
+  const all = ofIp.flatMap(({ announcements }) => announcements);
+  const named = peers.filter(({ name }) => all.some((each) => isAddressedTo(name, each)));
+  if (named.length > 0 && !named.some((peer) => reaches(peer, { peers: [] }, family))) {
+    const names = named.map(({ name }) => name);
+    return explainMissingFamily(ip, names, namespace);
+  }
+  const missing = [...new Set(all.flatMap((each) => each.peers))];
+  const why = (): string => {
+    if (named.length > 0) {
+      const nodes = listOf(namesOf(ofIp));
+      return `only ${nodes} can announce it, and no BGPPeer for it selects such a node`;
+    }
+    if (missing.length === 0) return "there is no valid BGPPeer";
+    const names = listOf(missing.map(quoteMistyped));
+    return `it's advertised only to ${names}, and no valid BGPPeer has such a name`;
+  };
+  const fault = unreachable(
+    "NoBgpSession",
+    `No router gets a route to ${ip}, because ${why()}.`,
+    "Correct spec.peers of the BGPAdvertisement, or create or correct the BGPPeer.",
+    listPeers(namespace),
+  );
+  return { ...fault, lacksPeer: true };
+}
+
+/**
+ * Explains that the routes are only for peers for which no speaker reports a session. BGPPeers can
+ * hold passwords, so the controller doesn't read them.
+ */
+function explainUnknownPeers(
+  advertisers: readonly AdvertisingNode[],
+  address: string,
+  { parts: { sessions, namespace } }: ClusterInfo,
+): Unreachable | undefined {
+  const all = advertisers.flatMap(({ announcements }) => announcements);
+  const names = new Set(all.flatMap(({ peers }) => peers));
+  const isMet =
+    all.some(({ peers }) => peers.length === 0) ||
+    sessions.some(({ bgpPeer }) => names.has(bgpPeer));
+  if (isMet) return undefined;
+  return unreported(
+    "NoBgpSession",
+    `${address} is advertised only to ${listOf([...names].map(quoteMistyped))}, ` +
+      "and no speaker reports a session for a BGPPeer with such a name.",
+    "Correct spec.peers of the BGPAdvertisement, or check that this BGPPeer is valid and " +
+      `selects ${listOf(namesOf(advertisers))}. ${OR_REFUSED}`,
+    listPeers(namespace),
+  );
+}
+
+/** What the sessions say about routes that the configuration allows, but that no node reports. */
+function explainSessions(
+  advertisers: readonly AdvertisingNode[],
+  ingress: readonly string[],
+  cluster: ClusterInfo,
+): Unreachable {
+  const { namespace } = cluster.parts;
+  const can = `${listOf(namesOf(advertisers))} can announce ${listOf(ingress)} over BGP`;
+  const routes = advertisers.map(({ node: { name: node }, announcements }) => ({
+    node,
+    peers: cluster
+      .sessionsOf(node)
+      .map(({ bgpPeer }) => bgpPeer)
+      .filter((peer) => announcements.some((each) => isAddressedTo(peer, each))),
+  }));
+  if (routes.every(({ peers }) => peers.length === 0)) {
+    return unreported(
+      "NoBgpSession",
+      `${can}, but no speaker reports a BGP session.`,
+      `Check that a valid BGPPeer selects these nodes. ${OR_REFUSED}`,
+      shell`kubectl get bgppeers.metallb.io --namespace ${namespace}`,
+    );
+  }
+  return (
+    explainUnsent(routes, { ingress }, cluster) ??
+    unreported(
+      "NotAnnouncedYet",
+      `${can}, but no speaker reports that it does.`,
+      "Check that the peers of the BGPAdvertisement include one with an established session. " +
+        OR_REFUSED,
+      listSessions(namespace),
+    )
+  );
+}
+
+function listPeers(namespace: string): ShellCommand {
+  return shell`kubectl get bgpadvertisements.metallb.io,bgppeers.metallb.io
+    --namespace ${namespace}`;
+}
+
+function namesOf(advertisers: readonly AdvertisingNode[]): string[] {
+  return advertisers.map(({ node }) => node.name);
+}
+
+function ipsOf({ announcements }: AdvertisingNode): string[] {
+  return announcements.map(({ ip }) => ip);
+}
