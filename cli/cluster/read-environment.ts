@@ -141,8 +141,7 @@ async function readEnvironment(
       lacksSpeakers,
       isLeaseAbandoned: lease === "abandoned",
       admission,
-      pools: snapshot.pools,
-      networks: { nodes: snapshot.nodes, serviceCidrs: cidrs?.items ?? [] },
+      serviceCidrs: cidrs?.items ?? [],
     },
     // Without its ConfigMap, kube-proxy wasn't checked. That's normal: k3s has kube-proxy built in,
     // and some CNI plugins replace it.

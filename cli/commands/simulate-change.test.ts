@@ -8,6 +8,7 @@ import {
   NOW,
   resource,
   service,
+  speakerStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError } from "../../lib/kube/client.ts";
@@ -78,11 +79,11 @@ describe("simulate apply", () => {
     [
       "a split that the advertisement doesn't follow",
       [pool("upper", "10.0.0.128/25"), pool("pool", "10.0.0.0/25")],
-      [1, "error db NoLongerAnnounced"],
+      [1, "error db NoLongerAnnounced", "warning upper PoolNotAnnounced"],
     ],
     [
       "two new pools that overlap",
-      [pool("red", "10.1.0.0/28"), pool("blue", "10.1.0.8/29")],
+      [pool("red", "10.1.0.0/28"), pool("blue", "10.1.0.8/29"), FOR_ALL_POOLS],
       [1, "error blue Conflict"],
     ],
     ["a smaller pool", [pool("pool", "10.0.0.0/25")], [1, "error db ChangesAddress"]],
@@ -96,6 +97,21 @@ describe("simulate apply", () => {
       "a pool in another namespace",
       [{ ...pool("new", "10.1.0.0/28"), metadata: { name: "new" } }],
       [1, "error new WrongNamespace"],
+    ],
+    [
+      "another Service with a VIP and its port in externalIPs",
+      [manifest("rival", {}, { type: "ClusterIP", externalIPs: ["10.0.0.1"] })],
+      [1, "error web ExternalIpConflict"],
+    ],
+    [
+      "a misspelled preferred node",
+      [manifest("web", { "metallb.io/preferred-node": "nod2" })],
+      [0, "warning web UnknownPreferredNode"],
+    ],
+    [
+      "a Service that fills a pool",
+      [pool("one", "10.1.0.7/32"), FOR_ALL_POOLS, manifest("new", { [POOL]: "one" })],
+      [0, "warning one PoolFull", "note new GetsAddress"],
     ],
     ["a new Service", [manifest("new")], [0, "note new GetsAddress"]],
     [
@@ -111,7 +127,7 @@ describe("simulate apply", () => {
     [
       "a new Service in a pool without an advertisement",
       [pool("other", "10.1.0.0/28"), manifest("new", { [POOL]: "other" })],
-      [0, "warning new NotAnnounced", "note new GetsAddress"],
+      [1, "error new NotAnnounced", "warning other PoolNotAnnounced", "note new GetsAddress"],
     ],
     [
       "a request for a free IP",
@@ -157,7 +173,7 @@ describe("simulate apply", () => {
         "10.0.0.200 isn't in any IPAddressPool.",
     );
     expect(out).toContain('No L2Advertisement or BGPAdvertisement includes pool "other"');
-    expect(out).toContain("2 errors, 1 warning. Checked 3 objects against 3 Services. Skipped 1");
+    expect(out).toContain("3 errors, 1 warning. Checked 3 objects against 3 Services. Skipped 1");
     expect(out).toMatch(/\nNot checked: .*firewall.*\n$/);
     expect(out).not.toMatch(/10\.1\.0\.|this command/);
   });
@@ -175,6 +191,25 @@ describe("simulate apply", () => {
     const { out } = await run("apply -f file", objects);
     expect(out).toContain("Port TCP/80 of an automatically chosen IP is used by default/a.");
     expect(out).not.toContain("10.1.0.7");
+  });
+
+  test("the broadcast address of a node's subnet is an error, also in a new pool", async () => {
+    const interfaces = [{ name: "eth0", addresses: ["10.0.0.11/23"] }];
+    const speakerStatuses = [speakerStatus("node1", { interfaces })];
+    const objects = [pool("pool", "10.0.0.0/23"), manifest("web", { [IPS]: "10.0.1.255" })];
+    expect(await judge("apply -f file", objects, { speakerStatuses })).toEqual([
+      1,
+      "error web BroadcastAddress",
+      "note web ChangesAddress",
+    ]);
+  });
+
+  test("an error of doctor is old by its object and its reason", async () => {
+    const rival = (name: string): Service =>
+      service(name, undefined, { type: "ClusterIP", externalIPs: ["10.0.0.1"] });
+    const services = [stored("web", "10.0.0.1"), rival("first"), rival("second")];
+    const repair = [manifest("first", {}, { type: "ClusterIP" })];
+    expect(await judge("apply -f file", repair, { services })).toEqual([0]);
   });
 
   test("a misspelled peer is an error, also while layer 2 mode still serves", async () => {
@@ -224,9 +259,16 @@ describe("simulate apply", () => {
     const forNoNode = { nodeSelectors: [{ matchLabels: { a: "b" } }] };
     const apply = (object: object): Promise<unknown[]> => judge("apply -f file", [object], cluster);
     expect(await judge("delete l2advertisement/layer2", [], cluster)).toEqual(harm);
-    expect(await apply(own("L2Advertisement", "layer2", forNoNode))).toEqual(harm);
+    expect(await apply(own("L2Advertisement", "layer2", forNoNode))).toEqual([
+      ...harm,
+      "warning layer2 NoNodeSelected",
+    ]);
     expect(await apply(FOR_ALL_POOLS)).toEqual([0]);
-    expect(await apply(pool("new", "10.1.0.0/28"))).toEqual([0, "warning layer2 Invalid"]);
+    expect(await apply(pool("new", "10.1.0.0/28"))).toEqual([
+      0,
+      "warning layer2 Invalid",
+      "warning new PoolNotAnnounced",
+    ]);
   });
 
   test("the repair of a pool during a grace period is no harm", async () => {
@@ -304,13 +346,24 @@ describe("simulate delete", () => {
     [
       "ipaddresspool/pool",
       {},
-      [1, "error db LosesAddress", "error web LosesAddress", "warning layer2 UnknownName"],
+      [
+        1,
+        "error db LosesAddress",
+        "error web LosesAddress",
+        "warning layer2 UnknownName",
+        "warning metallb-system NoPools",
+      ],
     ],
     ["node/node2", {}, [1, "error db NoLongerAnnounced"]],
     [
       "L2Advertisement/layer2",
       {},
-      [1, "error db NoLongerAnnounced", "error web NoLongerAnnounced"],
+      [
+        1,
+        "error db NoLongerAnnounced",
+        "error web NoLongerAnnounced",
+        "warning pool PoolNotAnnounced",
+      ],
     ],
     [
       "l2advertisements.metallb.io/layer2",

@@ -191,12 +191,12 @@ function formerVersions({ errors }: ClusterView): string[] {
   return names.length === 0 ? [] : [`the last valid version of ${listOf(names)}`];
 }
 
-/** The ServiceCIDRs if a Service is applied. They are optional: other objects show the families. */
+/** The ServiceCIDRs if a Service or a pool is applied, and if the user may read them. */
 async function readServiceCidrs(
   { client }: Cluster,
   applied: readonly Manifest[],
 ): Promise<readonly CustomResource[]> {
-  if (!applied.some(({ list }) => list === "services")) return [];
+  if (!applied.some(({ list }) => list === "services" || list === "pools")) return [];
   try {
     return (await client.list(serviceCidrs)).items;
   } catch (error) {

@@ -285,3 +285,10 @@ export function includesAddress(addresses: readonly IpAddress[], address: IpAddr
 export function sameAddresses(a: readonly IpAddress[], b: readonly IpAddress[]): boolean {
   return a.length === b.length && a.every((address) => includesAddress(b, address));
 }
+
+/** The broadcast addresses of the IPv4 subnets, as text. A /31 has none (RFC 3021). */
+export function broadcastAddressesOf(subnets: readonly IpRange[]): string[] {
+  return subnets
+    .filter(({ family, first, last }) => family === "IPv4" && last - first > 1n)
+    .map(({ family, last }) => formatIpAddress({ family, value: last }));
+}

@@ -16,7 +16,7 @@ import {
 import type { Config } from "../../../lib/config/config.ts";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import { keyOf, type Service } from "../../../lib/kube/objects.ts";
+import { type CustomResource, keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 import { Outcomes } from "../serving/outcomes.ts";
 import { type ClusterView, viewOf } from "../view/cluster-view.ts";
@@ -72,10 +72,11 @@ export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutco
   }
   hideChosenAddresses(services);
   const objects = [...settled.values()].map(({ object }) => object);
+  const pools = snapshot.pools.map((pool) => withCounters(pool, allocator));
   const isAsStored = !changed && objects.every((each, at) => each === snapshot.services[at]);
   const view = isAsStored
-    ? stored
-    : viewOf({ ...snapshot, services: objects }, speakers, changed && stored);
+    ? { ...stored, snapshot: { ...snapshot, pools } }
+    : viewOf({ ...snapshot, services: objects, pools }, speakers, changed && stored);
   return { services, serving: new Outcomes(view), allocator };
 }
 
@@ -102,6 +103,18 @@ function hideChosenAddresses(services: Map<string, AssignedService>): void {
     const message = withoutAddresses(unmet.message, isHidden, "an automatically chosen IP");
     services.set(key, { ...service, unmet: { ...unmet, message } });
   }
+}
+
+/** The pool with the counters that the controller writes into its status. */
+function withCounters(pool: CustomResource, { pools }: Allocator): CustomResource {
+  const counters = (["IPv4", "IPv6"] as const).flatMap((family) => {
+    const { inUse, available } = pools.count(pool.metadata.name, family);
+    return [
+      [`assigned${family}`, Number(inUse)],
+      [`available${family}`, Number(available)],
+    ];
+  });
+  return { ...pool, status: Object.fromEntries(counters) };
 }
 
 function requestedBy(parsed: ServiceRequest): string[] {

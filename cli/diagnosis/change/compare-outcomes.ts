@@ -5,13 +5,14 @@
 
 import { compareText } from "../../../lib/compare-text.ts";
 import type { Explanation } from "../../../lib/diagnosis/explanation.ts";
-import { keyOf, splitKey } from "../../../lib/kube/objects.ts";
+import { type CustomResource, keyOf, splitKey } from "../../../lib/kube/objects.ts";
 import { familyOf } from "../../../lib/net/ip-address.ts";
 import { listOf } from "../../../lib/wording.ts";
 import { lossOf, type Outcomes } from "../serving/outcomes.ts";
 import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
 import { type AssignedService, type ClusterOutcome, withoutAddresses } from "./cluster-outcome.ts";
 import { bySeverity, type Effect } from "./effect.ts";
+import { newProblems } from "./new-problems.ts";
 import { resourceEffects, UNKNOWN_NAME } from "./resource-effects.ts";
 
 /** The outcomes without and with a change. */
@@ -20,9 +21,13 @@ export interface Comparison {
   readonly after: ClusterOutcome;
   /** The Services ("namespace/name") that the change deletes by name. */
   readonly deleted?: ReadonlySet<string>;
+  readonly serviceCidrs?: readonly CustomResource[];
 }
 
 const MODES = { layer2: "in layer 2 mode", bgp: "over BGP" } as const;
+
+/** The reasons why a Service isn't announced that aren't in the user's objects. */
+const SAID_BY_REPORTS = new Set(["NoSpeaker", "NoBgpSession", "NoPods", "NoReadyEndpoint"]);
 
 /** All effects of the change, the errors first. */
 export function compareOutcomes(comparison: Comparison): Effect[] {
@@ -43,7 +48,11 @@ export function compareOutcomes(comparison: Comparison): Effect[] {
     const subject = { kind: "Service", ...splitKey(key) };
     return effects.flatMap((effect) => (effect === undefined ? [] : { ...effect, subject }));
   });
-  return bySeverity([...ofResources, ...ofServices]);
+  return bySeverity([
+    ...ofResources,
+    ...ofServices,
+    ...newProblems(before, after, comparison.serviceCidrs ?? []),
+  ]);
 }
 
 /** The effect on a Service that is gone, or no longer wants an IP from Herald. */
@@ -90,7 +99,12 @@ function trafficEffect(
   if (failure === undefined) return undefined;
   const { message, nextStep } = withoutGuesses(failure, service);
   const what = "Wouldn't be announced at its new IP.";
-  return { severity: "warning", reason: "NotAnnounced", message: `${what} ${message}`, nextStep };
+  // A Service that is pending now is no worse off. A cluster without speakers only assigns IPs.
+  const isNew =
+    after.serving.view.cluster.parts.speakers.all.size > 0 &&
+    before.services.get(key)?.addresses.length !== 0;
+  const severity = isNew && !SAID_BY_REPORTS.has(failure.reason) ? "error" : "warning";
+  return { severity, reason: "NotAnnounced", message: `${what} ${message}`, nextStep };
 }
 
 /**

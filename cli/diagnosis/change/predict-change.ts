@@ -51,7 +51,7 @@ export function predictChange(
   const effects = [
     ...applied.filter(isMisplaced).map((each) => misplacedEffect(each, snapshot.namespace)),
     ...missingObjects(snapshot, deleted).map(missingEffect),
-    ...compareOutcomes({ before, after, deleted: keysIn("services", deleted) }),
+    ...compareOutcomes({ before, after, deleted: keysIn("services", deleted), serviceCidrs }),
   ];
   const keys = new Set([...before.services.keys(), ...after.services.keys()]);
   return { effects: bySeverity(effects), serviceCount: keys.size };

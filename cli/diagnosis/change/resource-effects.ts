@@ -1,8 +1,6 @@
 /** Compares Herald's resources in two states of a cluster. */
 
-import { unknownAnnotationWarning } from "../../../lib/config/annotations.ts";
-import { hostBitsWarnings } from "../../../lib/config/ip-address-pool.ts";
-import { type CustomResource, namespacedNameOf, type Service } from "../../../lib/kube/objects.ts";
+import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 import { quoteMistyped } from "../../../lib/typing-mistakes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -13,7 +11,7 @@ export const UNKNOWN_NAME = "UnknownName";
 
 /**
  * An error for each resource that the change makes invalid or puts in conflict, and a warning for
- * each that stays so. Also warns of the likely mistakes that the change adds.
+ * each that stays so. Also warns of the unknown names that the change adds.
  */
 export function resourceEffects(before: ClusterView, after: ClusterView): Effect[] {
   const { namespace } = after.snapshot;
@@ -30,50 +28,28 @@ export function resourceEffects(before: ClusterView, after: ClusterView): Effect
       nextStep: "",
     };
   });
-  const known = new Set(likelyMistakes(before).map((each) => JSON.stringify(each)));
-  return [...errors, ...likelyMistakes(after).filter((each) => !known.has(JSON.stringify(each)))];
+  const known = new Set(unknownNames(before).map((each) => JSON.stringify(each)));
+  return [...errors, ...unknownNames(after).filter((each) => !known.has(JSON.stringify(each)))];
 }
 
-function likelyMistakes({ snapshot }: ClusterView): Effect[] {
+function unknownNames({ snapshot }: ClusterView): Effect[] {
   const { namespace, pools, bgpPeers, l2Advertisements, bgpAdvertisements } = snapshot;
-  const about = (
-    kind: string,
-    { metadata: { name } }: CustomResource,
-  ): Pick<Effect, "severity" | "subject"> => ({
-    severity: "warning",
-    subject: { kind, namespace, name },
-  });
   const references = [
     { kind: "L2Advertisement", objects: l2Advertisements, field: "ipAddressPools", to: pools },
     { kind: "BGPAdvertisement", objects: bgpAdvertisements, field: "ipAddressPools", to: pools },
     { kind: "BGPAdvertisement", objects: bgpAdvertisements, field: "peers", to: bgpPeers },
   ];
-  const unknownNames = references.flatMap(({ kind, objects, field, to }) =>
+  return references.flatMap(({ kind, objects, field, to }) =>
     objects.flatMap((object) =>
-      namesMissingIn(to, fieldsOf(object.spec)[field]).map((name) => ({
-        ...about(kind, object),
+      namesMissingIn(to, fieldsOf(object.spec)[field]).map((name): Effect => ({
+        severity: "warning",
+        subject: { kind, namespace, name: object.metadata.name },
         reason: UNKNOWN_NAME,
         message: `spec.${field} names ${quoteMistyped(name)}, which wouldn't exist.`,
         nextStep: "Correct the name, or remove it.",
       })),
     ),
   );
-  const hostBits = pools.flatMap((pool) =>
-    hostBitsWarnings(pool).map((warning) => ({
-      ...about("IPAddressPool", pool),
-      reason: "HostBits",
-      ...warning,
-    })),
-  );
-  return [...unknownNames, ...hostBits, ...snapshot.services.flatMap(unknownAnnotation)];
-}
-
-function unknownAnnotation({ metadata }: Service): Effect[] {
-  const message = unknownAnnotationWarning(metadata);
-  if (message === undefined) return [];
-  const subject = { kind: "Service", ...namespacedNameOf(metadata) };
-  const nextStep = "Correct the annotation, and check the change again.";
-  return [{ severity: "warning", subject, reason: "UnknownAnnotation", message, nextStep }];
 }
 
 function namesMissingIn(objects: readonly CustomResource[], names: unknown): string[] {

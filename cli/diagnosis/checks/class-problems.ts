@@ -18,16 +18,8 @@ import type { ClusterView } from "../view/cluster-view.ts";
 /** The older way to set `spec.loadBalancerSourceRanges`. */
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
-/**
- * Reports the speakers that have another class than the controller. Also reports each Service that
- * Herald ignores because of its class, if the Service has no address, or an address of one of
- * Herald's pools.
- */
-export function classProblems(view: ClusterView): Problem[] {
-  return [...speakersOfOtherClass(view), ...servicesOfOtherClass(view)];
-}
-
-function speakersOfOtherClass({ cluster: { parts, reports } }: ClusterView): Problem[] {
+/** Reports the speakers that have another class than the controller. */
+export function speakerClassProblems({ cluster: { parts, reports } }: ClusterView): Problem[] {
   const own = parts.speakers.settings.loadBalancerClass;
   const nodes = [...reports.byNode]
     .filter(([, { settings }]) => settings !== undefined && settings.loadBalancerClass !== own)
@@ -46,7 +38,11 @@ function speakersOfOtherClass({ cluster: { parts, reports } }: ClusterView): Pro
   ];
 }
 
-function servicesOfOtherClass(view: ClusterView): Problem[] {
+/**
+ * Reports each Service that Herald ignores because of its class, if the Service has no address, or
+ * an address of one of Herald's pools.
+ */
+export function serviceClassProblems(view: ClusterView): Problem[] {
   const { snapshot, cluster } = view;
   const own = cluster.parts.speakers.settings.loadBalancerClass;
   return snapshot.services

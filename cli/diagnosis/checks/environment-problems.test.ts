@@ -14,8 +14,7 @@ const NOTHING: Environment = {
   systemDaemonSets: [],
   webhookConfigurations: [],
   lacksSpeakerStatusCrd: false,
-  pools: snapshotWith().pools,
-  networks: { nodes: [], serviceCidrs: [] },
+  serviceCidrs: [],
 };
 const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  strictARP: false\nmode: "ipvs"\n';
 const elsewhere = { ...resource("other", {}), metadata: { name: "other", namespace: "default" } };
@@ -39,26 +38,6 @@ test.each<[string, Partial<Environment>, string[]]>([
     { metalLb: { namespace: "metallb-system", name: "controller-x" } },
     ["MetalLBRuns Pod metallb-system/controller-x"],
   ],
-  [
-    "a pool with cluster IPs",
-    {
-      networks: {
-        nodes: [],
-        serviceCidrs: [resource("kubernetes", { cidrs: ["fd00::/108", "10.0.0.0/16"] })],
-      },
-    },
-    ["PoolInClusterNetwork IPAddressPool metallb-system/pool"],
-  ],
-  [
-    "a pool with addresses of pods",
-    {
-      networks: {
-        nodes: [{ metadata: { name: "node1" }, spec: { podCIDRs: ["10.0.0.64/26"] } }],
-        serviceCidrs: [],
-      },
-    },
-    ["PoolInClusterNetwork IPAddressPool metallb-system/pool"],
-  ],
 ])("finds %s", (_name, found, expected) => {
   const problems = environmentProblems(
     { ...NOTHING, ...found },
@@ -70,6 +49,25 @@ test.each<[string, Partial<Environment>, string[]]>([
       ({ reason, subject: { kind, namespace, name } }) => `${reason} ${kind} ${namespace}/${name}`,
     ),
   ).toEqual(expected);
+});
+
+test.each<[string, Partial<Environment>, Partial<Snapshot>]>([
+  [
+    "cluster IPs",
+    { serviceCidrs: [resource("kubernetes", { cidrs: ["fd00::/108", "10.0.0.0/16"] })] },
+    {},
+  ],
+  [
+    "addresses of pods",
+    {},
+    { nodes: [{ metadata: { name: "node1" }, spec: { podCIDRs: ["10.0.0.64/26"] } }] },
+  ],
+])("finds a pool with %s", (_name, found, changes) => {
+  const environment = { ...NOTHING, ...found };
+  const { problems } = reportOf({ ...viewOf(snapshotWith(changes)), environment });
+  expect(problems.filter(({ reason }) => reason === "PoolInClusterNetwork")).toMatchObject([
+    { subject: { kind: "IPAddressPool", name: "pool" } },
+  ]);
 });
 
 test("ignores the mode of kube-proxy when Herald announces only over BGP", () => {

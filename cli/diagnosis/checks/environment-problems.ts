@@ -9,15 +9,9 @@ import {
   type Snapshot,
   type SnapshotLists,
 } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import { helmValueAdvice } from "../../../lib/diagnosis/helm-value-advice.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { pageUrl } from "../../../lib/documentation.ts";
-import {
-  type CustomResource,
-  type KubeObject,
-  namespacedNameOf,
-} from "../../../lib/kube/objects.ts";
-import { clusterNetworkOf, type ClusterNetworks } from "../../../lib/placement/cluster-networks.ts";
+import { type KubeObject, namespacedNameOf } from "../../../lib/kube/objects.ts";
 import { shell } from "../../../lib/shell-command.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 import { SLOW_RECOVERY } from "../../../lib/status/slow-recovery.ts";
@@ -34,7 +28,7 @@ export function environmentProblems(
   pools: readonly PoolReport[],
 ): Problem[] {
   const { namespace } = snapshot;
-  const { misplaced, kubeProxy = "", metalLb, lacksSpeakerStatusCrd, networks } = environment;
+  const { misplaced, kubeProxy = "", metalLb, lacksSpeakerStatusCrd } = environment;
   const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
   const usesIpvs = /^mode: *"?ipvs"?\s*$/m.test(kubeProxy);
   const hasStrictArp = /^ +strictARP: *true\s*$/m.test(kubeProxy);
@@ -46,7 +40,6 @@ export function environmentProblems(
     ...(lacksStrictArp ? [WITHOUT_STRICT_ARP] : []),
     ...(lacksSpeakerStatusCrd ? [WITHOUT_SPEAKER_STATUS] : []),
     ...missingPodPolicy(environment, namespace),
-    ...environment.pools.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
     ...misplaced.map(({ kind, object }) => wrongNamespace(kind, object, snapshot)),
   ];
 }
@@ -139,26 +132,6 @@ function metalLbRuns(pod: NonNullable<Environment["metalLb"]>): Problem {
       "because both also delete your address pools.",
     command: shell`kubectl scale deployment ${deployment} --replicas=0 --namespace ${namespace}`,
   };
-}
-
-function poolInClusterNetwork(
-  pool: CustomResource,
-  networks: ClusterNetworks,
-  namespace: string,
-): Problem[] {
-  const { name } = pool.metadata;
-  const inside = clusterNetworkOf(pool, networks);
-  if (inside === undefined) return [];
-  return [
-    {
-      severity: "warning",
-      subject: { kind: "IPAddressPool", namespace, name },
-      reason: "PoolInClusterNetwork",
-      ...inside,
-      nextStep: inside.nextStep + helmValueAdvice([pool]),
-      command: shell`kubectl edit ipaddresspools.metallb.io ${name} --namespace ${namespace}`,
-    },
-  ];
 }
 
 function wrongNamespace(kind: string, { metadata }: KubeObject, snapshot: Snapshot): Problem {

@@ -11,40 +11,54 @@ import {
   misplacedAdvertisementAdvice,
 } from "../../../lib/diagnosis/reachability/unadvertised.ts";
 import { pageUrl } from "../../../lib/documentation.ts";
+import type { CustomResource } from "../../../lib/kube/objects.ts";
+import { clusterNetworkOf } from "../../../lib/placement/cluster-networks.ts";
 import { isUsableForLayer2 } from "../../../lib/placement/eligibility.ts";
-import { shell } from "../../../lib/shell-command.ts";
+import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 import { describePoolWarning } from "../../../lib/status/network-faults.ts";
-import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
+import { poolReport, type PoolReport, type PoolUse } from "../reports/pool-report.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /**
- * Warns if there is no pool, if a pool is full or has a CIDR with host bits, or if no advertisement
- * includes a pool. Also passes on the speakers' warnings about pools, for example that a pool
- * contains a node's own address.
+ * Warns if there is no pool, if a pool is full, has a CIDR with host bits, or overlaps a network of
+ * the cluster, or if no advertisement includes a pool.
  */
 export function poolProblems(
   view: ClusterView,
-  pools: readonly PoolReport[],
-  services: readonly ServiceReport[],
+  serviceCidrs: readonly CustomResource[],
 ): Problem[] {
   const { cluster } = view;
-  const { namespace } = view.snapshot;
+  const { namespace, pools, nodes } = view.snapshot;
   const { config } = cluster.parts;
   if (pools.length === 0) return [withoutPools(namespace)];
-  return pools.flatMap((pool): Problem[] => {
+  const networks = { nodes, serviceCidrs };
+  return pools.flatMap((resource): Problem[] => {
+    const pool = poolReport(resource, view);
     const subject = { kind: "IPAddressPool", namespace, name: pool.name };
-    const edit = shell`kubectl edit ipaddresspools.metallb.io ${pool.name}
-      --namespace ${namespace}`;
+    const edit = editPool(pool.name, namespace);
     const inHelmValue = helmValueAdvice(view.snapshot.pools, pool.name);
-    const problems = hostBitsOf(pool, view).map(({ message, nextStep }): Problem => ({
-      severity: "warning",
-      subject,
-      reason: "PoolHasHostBits",
-      message,
-      nextStep: nextStep + inHelmValue,
-      command: edit,
-    }));
+    const problems = hostBitsWarnings(resource)
+      .slice(0, 1)
+      .map(({ message, nextStep }): Problem => ({
+        severity: "warning",
+        subject,
+        reason: "PoolHasHostBits",
+        message,
+        nextStep: nextStep + inHelmValue,
+        command: edit,
+      }));
+    const inside = clusterNetworkOf(resource, networks);
+    if (inside !== undefined) {
+      problems.push({
+        severity: "warning",
+        subject,
+        reason: "PoolInClusterNetwork",
+        message: inside.message,
+        nextStep: inside.nextStep + inHelmValue,
+        command: edit,
+      });
+    }
     // A pool without autoAssign often has exactly one address for each Service that it's meant for,
     // so it may be full on purpose.
     const isForAll = config.pools.get(pool.name)?.autoAssign !== false;
@@ -69,27 +83,35 @@ export function poolProblems(
           advertisementAdvice(name, cluster)),
       });
     }
-    for (const warning of warningsAbout(pool, view, services)) {
-      // Suggest editing the pool only if it contains a wrong address. A warning about the pool's
-      // network can also be fixed with another advertisement.
-      const hasWrongAddress = warning.reason.endsWith("InPool");
-      const command = hasWrongAddress ? { command: edit } : {};
-      const fault = describePoolWarning(warning, warning.node);
-      const changesAddresses = hasWrongAddress || warning.reason === "PoolOutsideNetwork";
-      const nextStep = fault.nextStep + (changesAddresses ? inHelmValue : "");
-      problems.push({ severity: "warning", subject, ...fault, nextStep, ...command });
-    }
     return problems;
   });
 }
 
-/** The warning about the pool's first CIDR with host bits, if it has one. */
-function hostBitsOf(
-  { name }: PoolReport,
-  { snapshot }: ClusterView,
-): ReturnType<typeof hostBitsWarnings> {
-  const resource = snapshot.pools.find(({ metadata }) => metadata.name === name);
-  return resource === undefined ? [] : hostBitsWarnings(resource).slice(0, 1);
+/** Passes on the speakers' warnings about pools, such as that one contains a node's address. */
+export function reportedPoolProblems(
+  view: ClusterView,
+  pools: readonly PoolReport[],
+  services: readonly ServiceReport[],
+): Problem[] {
+  const { namespace } = view.snapshot;
+  return pools.flatMap((pool) => {
+    const subject = { kind: "IPAddressPool", namespace, name: pool.name };
+    const inHelmValue = helmValueAdvice(view.snapshot.pools, pool.name);
+    return warningsAbout(pool, view, services).map((warning): Problem => {
+      // Suggest editing the pool only if it contains a wrong address. A warning about the pool's
+      // network can also be fixed with another advertisement.
+      const hasWrongAddress = warning.reason.endsWith("InPool");
+      const command = hasWrongAddress ? { command: editPool(pool.name, namespace) } : {};
+      const fault = describePoolWarning(warning, warning.node);
+      const changesAddresses = hasWrongAddress || warning.reason === "PoolOutsideNetwork";
+      const nextStep = fault.nextStep + (changesAddresses ? inHelmValue : "");
+      return { severity: "warning", subject, ...fault, nextStep, ...command };
+    });
+  });
+}
+
+function editPool(name: string, namespace: string): ShellCommand {
+  return shell`kubectl edit ipaddresspools.metallb.io ${name} --namespace ${namespace}`;
 }
 
 /**

@@ -5,17 +5,15 @@
  */
 
 import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
-import { annotationProblems } from "../checks/annotation-problems.ts";
-import { classProblems } from "../checks/class-problems.ts";
+import { speakerClassProblems } from "../checks/class-problems.ts";
 import { configurationProblems } from "../checks/configuration-problems.ts";
 import { deletionProblems } from "../checks/deletion-problems.ts";
 import { downNodeProblems } from "../checks/down-node-problems.ts";
 import { environmentProblems } from "../checks/environment-problems.ts";
-import { externalIpProblems } from "../checks/external-ip-problems.ts";
 import { networkProblems } from "../checks/network-problems.ts";
-import { poolProblems } from "../checks/pool-problems.ts";
+import { objectProblems } from "../checks/object-problems.ts";
+import { reportedPoolProblems } from "../checks/pool-problems.ts";
 import { programProblems } from "../checks/program-problems.ts";
-import { selectorProblems } from "../checks/selector-problems.ts";
 import { serviceLbProblems } from "../checks/service-lb-problems.ts";
 import { refusedStatusProblems, serviceProblems } from "../checks/service-problems.ts";
 import { backupRouteProblems, sessionProblems } from "../checks/session-problems.ts";
@@ -64,12 +62,10 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...sessionProblems(view),
     ...backupRouteProblems(view),
     ...networkProblems(view),
-    ...poolProblems(view, pools, services),
-    ...selectorProblems(view),
-    ...classProblems(view),
+    ...objectProblems(view),
+    ...reportedPoolProblems(view, pools, services),
+    ...speakerClassProblems(view),
     ...deletionProblems(view),
-    ...annotationProblems(view),
-    ...externalIpProblems(view),
   ];
   const unique = withoutDuplicates(problems);
   return {

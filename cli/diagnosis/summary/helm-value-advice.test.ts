@@ -34,8 +34,7 @@ function adviceOf(reason: string, snapshot: Snapshot): string | undefined {
     systemDaemonSets: [],
     webhookConfigurations: [],
     lacksSpeakerStatusCrd: false,
-    pools: snapshot.pools,
-    networks: { nodes: [], serviceCidrs: [resource("kubernetes", { cidrs: addresses })] },
+    serviceCidrs: [resource("kubernetes", { cidrs: addresses })],
   };
   const { problems } = reportOf({ ...viewOf(snapshot), environment });
   return problems.find((problem) => problem.reason === reason)?.nextStep;

@@ -4,7 +4,6 @@ import type {
   KubeObject,
   ValidatingWebhookConfiguration,
 } from "../../kube/objects.ts";
-import type { ClusterNetworks } from "../../placement/cluster-networks.ts";
 
 /** What the plugin has found in the rest of the cluster that can disturb Herald. */
 export interface Environment {
@@ -29,6 +28,5 @@ export interface Environment {
   readonly admission?:
     | { readonly policies: readonly KubeObject[]; readonly bindings: readonly CustomResource[] }
     | undefined;
-  readonly pools: readonly CustomResource[];
-  readonly networks: ClusterNetworks;
+  readonly serviceCidrs: readonly CustomResource[];
 }

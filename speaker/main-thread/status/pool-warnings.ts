@@ -13,6 +13,7 @@ import type { Config, Pool } from "../../../lib/config/config.ts";
 import { type EventRecorder, referenceTo } from "../../../lib/kube/event-recorder.ts";
 import { type CustomResource, ipAddressPools, type Node } from "../../../lib/kube/objects.ts";
 import {
+  broadcastAddressesOf,
   formatIpAddress,
   type IpFamily,
   type IpRange,
@@ -203,10 +204,7 @@ function poolsWithBroadcast(
   subnets: readonly IpRange[],
   pools: ReadonlyMap<string, Pool>,
 ): PoolWarning[] {
-  // A /31 has no broadcast address (RFC 3021).
-  const addresses = subnets
-    .filter(({ family, first, last }) => family === "IPv4" && last - first > 1n)
-    .map(({ family, last }) => formatIpAddress({ family, value: last }));
+  const addresses = broadcastAddressesOf(subnets);
   return poolsWith(addresses, pools, "BroadcastAddressInPool").filter(
     ({ pool, address }) => !(pools.get(pool)?.avoidBuggyIps === true && address.endsWith(".255")),
   );
