@@ -62,6 +62,12 @@ export function subnetOf(own: IpAddress, prefixLength: number): Subnet {
   return { own, mask: ((1n << BigInt(prefixLength)) - 1n) << BigInt(bits - prefixLength) };
 }
 
+/** A key for the address's subnet. It's the same text for all addresses of that subnet. */
+export function networkOf({ address, prefixLength }: OwnAddress): string {
+  const { own, mask } = subnetOf(parseIpAddress(address), prefixLength);
+  return `${own.family} ${own.value & mask} ${mask}`;
+}
+
 /** The subnets of an interface with these addresses. Each step of each VIP needs them. */
 export const subnetsOf = memoize((addresses: readonly OwnAddress[]): readonly Subnet[] =>
   addresses.map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength)),

@@ -5,8 +5,9 @@
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { InterfaceMatch, InterfaceNames } from "../../../lib/placement/interface-match.ts";
+import { networkOf } from "../../layer2/neighbor-frames.ts";
 import type { PeerInterface } from "../messages/message.ts";
-import { networkOf, selectInterfaces } from "./interfaces.ts";
+import { selectInterfaces } from "./interfaces.ts";
 
 /**
  * The most different sets of networks that are remembered. Beyond that, the cache starts over.

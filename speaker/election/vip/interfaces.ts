@@ -9,7 +9,7 @@ import {
   type InterfaceNames,
   matchInterfaces,
 } from "../../../lib/placement/interface-match.ts";
-import { hasLinkScope, ownAddressFor, subnetOf, subnetsOf } from "../../layer2/neighbor-frames.ts";
+import { hasLinkScope, networkOf, ownAddressFor, subnetsOf } from "../../layer2/neighbor-frames.ts";
 import type { NetworkInterface, OwnAddress } from "../../layer2/network-interface.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
@@ -172,12 +172,6 @@ export function haveNewSubnets(
 
 function networksOf({ addresses = [] }: Subnets): Set<string> {
   return new Set(addresses.map(networkOf));
-}
-
-/** A key for the address's subnet. It's the same text for all addresses of that subnet. */
-export function networkOf({ address, prefixLength }: OwnAddress): string {
-  const { own, mask } = subnetOf(parseIpAddress(address), prefixLength);
-  return `${own.family} ${own.value & mask} ${mask}`;
 }
 
 /** Whether the address is in one of the interface's subnets. */
