@@ -3,6 +3,7 @@ import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/i
 import { seededRandom } from "../../lib/runtime/random-fake.ts";
 import type { Answer } from "../election/election-protocol.ts";
 import { decodeAddressBinding } from "../layer2/address-binding.ts";
+import { ANNOUNCEMENT_LIMIT } from "../layer2/announcer.ts";
 import { encodeNeighborRequest, subnetOf } from "../layer2/neighbor-frames.ts";
 import { createProbeToken } from "../layer2/probe-token.ts";
 import { LOOKUP_LIMIT, MAX_CLIENTS, ROUTE_LIFETIME_MS } from "../layer2/reverse-path.ts";
@@ -26,6 +27,7 @@ const FAMILIES = [
 class AnnouncingNode {
   readonly behindShim: Set<string>;
   lookups = 0;
+  isIsolated = false;
   readonly #vip: IpAddress;
   readonly #answers = new Map<string, Answer>();
   readonly #driver: Layer2Driver;
@@ -36,12 +38,15 @@ class AnnouncingNode {
   constructor(vip: string, pod: string) {
     this.#vip = parseIpAddress(vip);
     this.behindShim = new Set([pod]);
+    const isIsolated = (): boolean => this.isIsolated;
     this.#driver = new Layer2Driver({
       counters: new PacketCounters(),
       elector: {
         answers: this.#answers,
         identity: { isSynced: true, hasQuorum: true, mac: ETH0.mac },
-        isIsolated: false,
+        get isIsolated() {
+          return isIsolated();
+        },
         isRecovering: false,
         proxyMac: () => undefined,
       },
@@ -64,6 +69,19 @@ class AnnouncingNode {
         parseMacAddress(mac),
       );
     }
+  }
+
+  /** Gives eth0 and the shim these addresses, each as "address/length". */
+  configure(...cidrs: [eth0: string, shim: string[]]): this {
+    const interfaces = [ETH0, SHIM].map((each, at) => {
+      const addresses = [cidrs[at] ?? []].flat().map((cidr) => {
+        const [address = "", length] = cidr.split("/");
+        return { address, prefixLength: Number(length) };
+      });
+      return { ...each, addresses };
+    });
+    this.#driver.setInterfaces(interfaces);
+    return this;
   }
 
   lead(change: Partial<Answer> = {}): this {
@@ -191,5 +209,55 @@ describe.each(FAMILIES)("an interface that doesn't announce $vip", ({ vip, pod, 
     expect(fixture.lookups).toBeLessThanOrEqual(seconds * LOOKUP_LIMIT.perSecond);
     expect(fixture.ask(pod, SHIM)).toEqual(["shim to client"]);
     expect(fixture.send("announce")).toContain("shim to client");
+  });
+});
+
+describe.each([
+  {
+    vip: "10.0.0.100",
+    own: "10.0.0.1/16",
+    lan: "10.0.0.2/16",
+    host: "10.0.0.2/32",
+    other: "10.7.0.1/24",
+    local: "169.254.0.1/16",
+  },
+  {
+    vip: "fd00::100",
+    own: "fd00::1/64",
+    lan: "fd00::2/64",
+    host: "fd00::2/128",
+    other: "fd07::1/64",
+    local: "fe80::1/64",
+  },
+])("a copy of the first announcement of $vip", ({ vip, own, lan, host, other, local }) => {
+  const nodeWith = (...shim: string[]): AnnouncingNode =>
+    new AnnouncingNode(vip, vip).configure(own, shim);
+
+  test.each([host, other])("precedes it once on an interface with %s", (address) => {
+    const node = nodeWith(address, local).lead();
+    expect(node.send("announce")).toEqual(["shim to all", "eth0 to all"]);
+    expect(node.wait(50)).toEqual(["eth0 to all"]);
+    expect(node.send("refresh")).toEqual(["eth0 to all"]);
+  });
+
+  test.each([[[]], [[local]], [[lan]], [[other, lan]]])("isn't sent with %j", (addresses) => {
+    expect(
+      nodeWith(...addresses)
+        .lead()
+        .send("announce"),
+    ).toEqual(["eth0 to all"]);
+  });
+
+  test("isn't sent if the user names the interfaces, or if the node is isolated", () => {
+    expect(nodeWith(other).lead({ allowsAll: false }).send("announce")).toEqual(["eth0 to all"]);
+    const isolated = Object.assign(nodeWith(other).lead(), { isIsolated: true });
+    expect(isolated.send("announce")).toEqual(["eth0 to all"]);
+  });
+
+  test("waits for an announcement that the rate limit delays", () => {
+    const node = nodeWith(other).lead();
+    for (let count = 0; count < ANNOUNCEMENT_LIMIT.burst; count++) node.send("refresh");
+    expect(node.send("announce")).toEqual([]);
+    expect(node.wait(25)).toEqual(["shim to all", "eth0 to all"]);
   });
 });

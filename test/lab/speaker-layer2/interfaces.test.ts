@@ -298,7 +298,7 @@ describeOnLab(
       }
     });
 
-    test("a macvlan pod follows a VIP to its own node, and the LAN hears one MAC", async () => {
+    test("a macvlan pod follows a VIP to its own node, and the LAN keeps one MAC", async () => {
       const vips = ["172.20.250.10", "fd00:20::250:10"];
       const inPod = await addMacvlanPod(lab(), "node1");
       const leadOn = (node: string): string =>
@@ -330,7 +330,9 @@ describeOnLab(
       await inPod("ip neighbor flush all");
       await untilConnects();
       await untilAnswerFrom(lab(), "172.20.250.10", "node1");
-      expect((await capture.stop()).filter((line) => /250[.:]10\b/.test(line))).toEqual([]);
+      // The shim's /32 sends one copy of the first announcement. It has no IPv6 subnet.
+      const heard = (await capture.stop()).filter((line) => /250[.:]10\b/.test(line));
+      expect(heard).toEqual([expect.stringContaining(`who-has ${vips[0]} tell ${vips[0]}`)]);
     });
 
     test("a Docker bridge around the pool attracts no VIP, and silences no interface", async () => {
