@@ -52,6 +52,11 @@ export class FakeCluster {
   }
 
   start(node: string, options: Partial<ElectionOptions> = {}): this {
+    return this.load(node, options).tell(node, { kind: "ready" });
+  }
+
+  /** Starts a speaker whose address table isn't complete yet. */
+  load(node: string, options: Partial<ElectionOptions> = {}): this {
     const wallMs = (): number => 1e6 + this.now;
     const usual = { keys: [], profile: PROFILES.default, failback: "sticky" } as const;
     const all = { ...usual, node, bootUnixMs: wallMs(), ...options };
@@ -61,7 +66,7 @@ export class FakeCluster {
     this.tell(node, { kind: "interfaces", interfaces: [linkOf(node)] });
     this.tell(node, { kind: "peers", peers });
     for (const row of this.rows) this.tell(node, { kind: "row", row });
-    return this.tell(node, { kind: "synced", isSynced: true }).tell(node, { kind: "ready" });
+    return this.tell(node, { kind: "synced", isSynced: true });
   }
 
   /** Ends the speaker. Its kernel still answers. */

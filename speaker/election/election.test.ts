@@ -26,6 +26,17 @@ describe("a speaker that starts", () => {
     expect(cluster.moves()).toEqual(["1105 a leads FirstInRank"]);
   });
 
+  test.each([
+    [400, 1_200],
+    [1_150, 1_250],
+    [3_000, 3_100],
+  ])("knows its peers at 200 ms and its VIPs at %i ms, and serves at %i ms", (readyAt, at) => {
+    const cluster = new FakeCluster("ab").load("a").runUntil(200);
+    cluster.tell("a", listOf("b")).runUntil(readyAt);
+    cluster.tell("a", { kind: "ready" }).runUntil(4_000);
+    expect(cluster.outputs("settled")).toMatchObject([{ at }]);
+  });
+
   test("is electing until the VIP has a leader, whichever node that is", () => {
     const cluster = new FakeCluster("ab").start("a").start("b").runUntil(1_100);
     const electing = (): boolean[] => ["a", "b"].map((node) => cluster.election(node).isElecting);

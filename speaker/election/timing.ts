@@ -69,11 +69,16 @@ export function detectionTimeMs({ probeIntervalMs, ackTimeoutMs, outageMs }: Pro
  */
 export const RESTART_TIMEOUT_MS = 20_000;
 /**
- * How long a speaker listens for the claims of the others before it relies on its own view: after
- * its start, after it has regained a majority, and after an isolation. With less time, it takes
- * VIPs that have a leader. More time delays the first announcement after a start.
+ * How long a speaker listens for the claims of the others before it relies on its own view: once
+ * it knows them at its start, after it has regained a majority, and after an isolation. With less
+ * time, it takes VIPs that have a leader. More time delays the first announcement after a start.
  */
 export const LEARN_CLAIMS_MS = 1_000;
+/**
+ * How long a starting speaker listens at least after its address table has arrived. One that lacks
+ * CPU time reads few messages while it loads, and with less time, takes VIPs that have a leader.
+ */
+export const AFTER_LOADING_MS = 100;
 /**
  * If an iteration of the packet thread's loop starts this much too late, the process counts as
  * having been paused, and reads its messages before it answers ARP again. With a lower value,

@@ -11,6 +11,7 @@ import type { LinkCounters } from "./links.ts";
 import {
   addNetworks,
   randomizeArpBehavior,
+  randomizeLoading,
   failbackOf,
   groupsOf,
   hasSilentNetwork,
@@ -98,6 +99,7 @@ export function runSeed(options: RunOptions): RunResult {
     };
   }
   randomizeArpBehavior(cluster, random);
+  randomizeLoading(cluster, seededRandom(seed ^ 0x10ad));
   onStart?.(cluster);
   const groups = groupsOf(random, nodes);
   for (const row of addNetworks(cluster, random, groups)) cluster.api.upsert(row, 0);

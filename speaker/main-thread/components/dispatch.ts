@@ -24,7 +24,13 @@ export function dispatchChanges(
       if (object.metadata.name === options.node) staleRules.setNotReady(isNotReady(object));
     },
   });
-  leaders.listen({ onChange: (change) => leaderStatuses.changed(change) });
+  // An informer reports its first list before the callbacks of `whenSynced` run.
+  let isFirstList = true;
+  void leaders.whenSynced().then(() => (isFirstList = false));
+  leaders.listen({
+    onChange: (change) =>
+      isFirstList ? leaderStatuses.listed(change) : leaderStatuses.changed(change),
+  });
   leaders.listen({
     onChange({ object }) {
       const service = serviceOf(object);

@@ -43,6 +43,11 @@ export class MetalLbSpeakers {
     await Promise.all(this.#informers.map((informer) => informer.whenSynced()));
   }
 
+  /** Whether a speaker of MetalLB runs on any node. */
+  get isAnyRunning(): boolean {
+    return this.#nodes.length > 0;
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.#informers.map((informer) => informer.stop()));
   }

@@ -147,6 +147,18 @@ export class LeaderStatuses {
   }
 
   /**
+   * Records an object of the first list, which can arrive after the election. Another node's object
+   * is then that of a former leader, and no sign of a second one.
+   */
+  listed(change: Change<CustomResource>): void {
+    this.#found.apply(change);
+    const service = serviceOf(change.object);
+    if (service === undefined || !this.#confirmed.has(service)) return;
+    const { name } = change.object.metadata;
+    if (name !== objectName("l2", this.#node, service)) this.#statuses.correct(name, 0);
+  }
+
+  /**
    * Records a change of any node's ServiceL2Status. Deletes the object if it belongs to another
    * node while this node leads the Service.
    */
