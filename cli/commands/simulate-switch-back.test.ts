@@ -94,6 +94,12 @@ test.each<[string, string, Partial<Snapshot>, string[]]>([
   ["BFD", "0.15.2 frr", BFD, []],
   ["a keepalive time", "0.15.2", withPeer({ keepaliveTime: "10s" }), ["error a Unsupported"]],
   ["unset fields", "0.15.2", withPeer({ keepaliveTime: "0s", disableMP: false }), []],
+  [
+    "the default of graceful restart",
+    "0.15.2",
+    withPeer({ enableGracefulRestart: undefined }),
+    ["note a GracefulRestart"],
+  ],
   ["a field that it ignores", "0.14.3", withPeer({ connectTime: "10s" }), []],
   ["a field that it lacks", "0.15.2 frr", withPeer({ localASN: 1 }), ["error a Unsupported"]],
   ["large communities", "0.15.2", LARGE, ["error ad Unsupported", "error names Unsupported"]],

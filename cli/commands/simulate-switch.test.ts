@@ -244,6 +244,12 @@ test.each<[string, Partial<Snapshot>, Others, string[]]>([
     ["warning LocalPreference"],
   ],
   [
+    "a peer that gets graceful restart",
+    { ...BGP, bgpPeers: [peer("router", { enableGracefulRestart: undefined })] },
+    {},
+    ["note GracefulRestart"],
+  ],
+  [
     "eBGP with FRR and one family",
     { ...BGP, pods: metalLbPods({ tag: ":v0.14.9", mode: "frr" }) },
     {},

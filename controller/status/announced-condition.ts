@@ -121,7 +121,8 @@ export function settleMs(
 ): number {
   const known = conditionOf(status?.conditions, ANNOUNCED);
   if (isLeaderless(reachability)) {
-    if (isProxied) return TRANSIENT_MS;
+    const keptMs = known?.status === "True" ? keptRoutesMs(reachability) : 0;
+    if (isProxied || keptMs > 0) return Math.max(keptMs, isProxied ? TRANSIENT_MS : 0);
     if (!isStillNew(reachability, known)) return LEADERLESS_MS;
     return Math.min(Math.max(0, lastNewLeaderMs ?? 0) + LEADERLESS_MS, BACKLOG_MS);
   }
@@ -140,6 +141,11 @@ export function settleMs(
   if (reachability?.kind !== "untested") return SETTLE_MS;
   if (reachability.awaitsTest === true) return TEST_MS;
   return known?.status === "True" && reachability.isOnlyBgp === true ? TRANSIENT_MS : SETTLE_MS;
+}
+
+/** For how long routers can keep serving the Service, although its speakers are away. */
+function keptRoutesMs(reachability: Reachability | undefined): number {
+  return reachability?.kind === "unreachable" ? (reachability.keptRoutes?.seconds ?? 0) * 1000 : 0;
 }
 
 /** Whether the condition says that no node has announced the VIP yet, and no cause is known. */

@@ -261,6 +261,29 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.patches).toBe(before);
   });
 
+  test.each([
+    [{ restartTimeSeconds: 4 }, 20_000],
+    [{ restartTimeSeconds: 120 }, 120_000],
+    [{}, 8_000],
+  ])("with sessions that have %j, stays True for %i ms without a speaker", async (fields, ms) => {
+    const { client } = await begin(({ client: fresh }) => {
+      fresh.remove(l2Advertisements, { namespace, name: "layer2" });
+      fresh.put(bgpAdvertisements, resource("bgp", { ipAddressPools: ["pool"] }));
+      fresh.put(services, service("web", "10.0.0.1", { externalTrafficPolicy: "Local" }));
+      for (const name of ["node1", "node2"]) {
+        fresh.put(bgpSessionStates, session(name, "Established", "", fields));
+      }
+      fresh.put(serviceBgpStatuses, bgpStatus("web", "node1", "router"));
+    });
+    await fixture.pass(2 * SETTLE_MS);
+    client.remove(pods, { namespace, name: "speaker-node1" });
+    client.remove(serviceBgpStatuses, { namespace, name: "bgp-web-node1" });
+    await fixture.pass(ms - 1_000);
+    expect(fixture.condition).toMatch(/^True Announced: /);
+    await fixture.pass(3_000);
+    expect(fixture.condition).toMatch(/^False NoSpeaker: /);
+  });
+
   test("waits until all Services have their address", async () => {
     await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
     fixture.isBusy = true;

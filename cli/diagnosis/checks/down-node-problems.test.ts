@@ -109,6 +109,23 @@ describe("a node that advertised a route, and has been down for 3 s", () => {
   const pods = [pod("speaker", "node1"), ended, pod("speaker", "node3")];
 
   test.each([
+    [{}, "11:59:58", "until the restart time of 4 s expires"],
+    [{}, "11:59:55", undefined],
+    [{ enableGracefulRestart: true }, "11:59:00", "until the restart time of 120 s expires"],
+    [{ enableGracefulRestart: false }, "11:59:58", undefined],
+  ])("with %j and a crash of its speaker at %s, is used %s", (peer, time, expected) => {
+    const terminated = { exitCode: 137, finishedAt: `2026-01-01T${time}Z` };
+    const crashed = { ...ended, status: { containerStatuses: [{ state: { terminated } }] } };
+    const { problems } = reportWith(
+      peer,
+      { restartTimeSeconds: 4 },
+      { pods: pods.with(1, crashed) },
+    );
+    const message = problems.find(({ reason }) => reason === "NodeDown")?.message ?? "";
+    expect(/until .* expires/.exec(message)?.[0]).toBe(expected);
+  });
+
+  test.each([
     ["the hold time is over", { holdTime: "3s" }, {}, {}],
     ["BFD is up", bfd, { bfdStatus: "Up" }, {}],
     ["it has BFD with a router of its own", { ...bfd, peerAddress: "10.0.0.253" }, {}, {}],

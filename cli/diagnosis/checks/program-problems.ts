@@ -2,6 +2,10 @@
 
 import { metalLbSpeakersProblem } from "../../../lib/diagnosis/metallb-speakers.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import {
+  describeKeptRoutes,
+  keptRouteTimes,
+} from "../../../lib/diagnosis/reachability/kept-routes.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 import { controllerSettingsOf } from "../../../lib/status/controller-settings.ts";
 import { isReady, listPodsCommand, heraldPodsOf } from "../../../lib/status/herald-pods.ts";
@@ -107,6 +111,10 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
   const leftOut = missing.filter((node) => node.ready && isLeftOut(node));
   const down = missing.filter((node) => !node.ready);
   const command = listPodsCommand(view.cluster.parts, "speaker");
+  const keptTimes = keptRouteTimes(
+    broken.map(({ name }) => name),
+    view.cluster.parts,
+  );
   const advice =
     speakers.length === 0
       ? adviceWithoutPods(namespace)
@@ -117,7 +125,7 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
       reason: "NoSpeaker",
       message:
         `${names} ${isOne ? "has" : "have"} no ready speaker, ` +
-        `so ${isOne ? "it" : "they"} can't announce addresses.`,
+        `so ${isOne ? "it" : "they"} can't announce addresses.${describeKeptRoutes(keptTimes)}`,
       ...advice,
     })),
     ...aboutNodes(leftOut, (names, isOne) => ({

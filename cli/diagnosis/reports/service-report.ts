@@ -10,6 +10,7 @@ import {
   lostPodsOf,
 } from "../../../lib/diagnosis/reachability/lost-pods.ts";
 import { reachabilityOf } from "../../../lib/diagnosis/reachability/reachability.ts";
+import type { Unreachable } from "../../../lib/diagnosis/reachability/result.ts";
 import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
 import {
   describeStaleRoutes,
@@ -18,7 +19,7 @@ import {
 import { misplacedAdvertisementAdvice } from "../../../lib/diagnosis/reachability/unadvertised.ts";
 import { type Condition, keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { shell } from "../../../lib/shell-command.ts";
-import { listPodsCommand } from "../../../lib/status/herald-pods.ts";
+import { heraldPodsOf, listPodsCommand } from "../../../lib/status/herald-pods.ts";
 import { describeLeaderReason } from "../../../lib/status/leader-reasons.ts";
 import type { LeaderStatus } from "../../../lib/status/parse-statuses.ts";
 import { describeRefusedStatus, refusedServicesOf } from "../../../lib/status/refused-services.ts";
@@ -172,7 +173,18 @@ function stateOf(entry: ServiceEntry, view: ClusterView): State {
     const whyNotTested = "no pod is ready yet";
     return { ...withProblem("starting", reachability), whyNotTested, awaitsTest: true };
   }
-  return withProblem(reachability.extent ?? kind, withFullAdvice(reachability, entry, view));
+  const extent = mayHaveKeptRoutes(reachability, view) ? "uncertain" : reachability.extent;
+  return withProblem(extent ?? kind, withFullAdvice(reachability, entry, view));
+}
+
+/** Whether a speaker's pod was replaced so recently that routers can still have its routes. */
+function mayHaveKeptRoutes({ keptRoutes }: Unreachable, { snapshot }: ClusterView): boolean {
+  if (keptRoutes === undefined) return false;
+  const since = Date.parse(snapshot.at) - keptRoutes.seconds * 1000;
+  return heraldPodsOf(snapshot.pods, "speaker").some(({ metadata, spec }) => {
+    const replacedAt = metadata.deletionTimestamp ?? metadata.creationTimestamp ?? "";
+    return keptRoutes.nodes.includes(spec?.nodeName ?? "") && Date.parse(replacedAt) > since;
+  });
 }
 
 /** The reasons of a Service's problems whose advice can change the addresses of a pool. */

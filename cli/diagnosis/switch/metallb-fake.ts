@@ -55,5 +55,6 @@ export function nodesWithLabels(labels: Record<string, string>, nodeInfo: object
 
 /** A BGPPeer with an eBGP session, unless `spec` says otherwise. */
 export function peer(name: string, spec: object = {}): CustomResource {
-  return resource(name, { myASN: 64512, peerASN: 64513, peerAddress: "10.0.0.254", ...spec });
+  const usual = { myASN: 64512, peerASN: 64513, peerAddress: "10.0.0.254" };
+  return resource(name, { ...usual, enableGracefulRestart: false, ...spec });
 }

@@ -13,6 +13,7 @@ import { listOf } from "../../../lib/wording.ts";
 import type { Effect } from "../change/effect.ts";
 import { lossOf, Outcomes } from "../serving/outcomes.ts";
 import { type AssumedSpeakers, type ClusterView, viewOf } from "../view/cluster-view.ts";
+import { gainsGracefulRestart } from "./graceful-restart.ts";
 import { isBefore, SINCE } from "./metallb-release.ts";
 import { installationSubject, type SwitchInput } from "./procedure.ts";
 
@@ -54,6 +55,7 @@ export function routingDifferences(input: SwitchInput, after: Outcomes): Effect[
     ...excludedNodes(input, after),
     ...secondFamily(input, after),
     ...localPreference(input, after.view),
+    ...gainsGracefulRestart(after.view),
   ];
 }
 

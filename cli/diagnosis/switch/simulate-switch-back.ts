@@ -17,6 +17,7 @@ import type { AssignedService } from "../change/cluster-outcome.ts";
 import { bySeverity, type Effect } from "../change/effect.ts";
 import type { AssumedSpeakers } from "../view/cluster-view.ts";
 import { exclusionEffects } from "./excluded-nodes.ts";
+import { losesGracefulRestart } from "./graceful-restart.ts";
 import { nodesWith, settingsOf } from "./installation.ts";
 import { ignoredRequests, type MetalLbRelease } from "./metallb-release.ts";
 import { invalidResources, unsupportedResources } from "./refused-resources.ts";
@@ -43,6 +44,7 @@ export function simulateSwitchBack(snapshot: Snapshot, release: MetalLbRelease):
     ...(invalid.length > 0 ? invalid : reportedErrors(snapshot)),
     ...unsupportedResources(view, release),
     ...exclusionEffects(outcome.serving, release),
+    ...losesGracefulRestart(view),
     ...ofServices,
   ]);
 }

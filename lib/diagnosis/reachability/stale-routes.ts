@@ -1,5 +1,6 @@
-/** Routes over a node that is down, which a router keeps until its hold timer expires. */
+/** Routes over a node that is down, which a router keeps until a timer expires. */
 import { type BgpPeer, describePeer } from "../../config/bgp/bgp-peer.ts";
+import type { RestartTimes } from "../../config/bgp/restart-time.ts";
 import { pageUrl } from "../../documentation.ts";
 import type { DownNodes } from "../../status/down-nodes.ts";
 import { heraldPodsOf } from "../../status/herald-pods.ts";
@@ -7,6 +8,7 @@ import { routeStatus, type SessionStatus } from "../../status/parse-statuses.ts"
 import { listOf } from "../../wording.ts";
 import type { ClusterParts } from "../cluster/cluster-info.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
+import { restartTimesWith } from "./kept-routes.ts";
 
 /**
  * A BGP route to a Service that a router can still have, although its next hop is a node that is
@@ -20,6 +22,8 @@ export interface StaleRoute {
   readonly router: string;
   /** BGP's hold time, after which the router drops the route. 0 means that it never does. */
   readonly holdTimeSeconds: number;
+  /** Set if the session has ended before the node did. Then this time counts instead. */
+  readonly restartTimeSeconds?: number;
 }
 
 /** The advice that goes with a problem about stale routes. */
@@ -37,21 +41,34 @@ export function staleRoutesOf(
   downNodes: DownNodes,
 ): ReadonlyMap<string, readonly StaleRoute[]> {
   if (downNodes.size === 0) return new Map();
-  const holdTimes = new Map(
-    [...bgp.peers.values()].map((peer) => [peer, holdTimeOf(peer, sessions)]),
-  );
-  const stopped = nodesWithStoppedSpeaker(snapshot);
+  const peers = [...bgp.peers.values()].map((peer) => ({
+    peer,
+    holdTimeSeconds: holdTimeOf(peer, sessions),
+    restart: restartTimesWith(peer, sessions),
+  }));
+  const stops = stopsOfSpeakers(snapshot);
+  const isWithin = (seconds: number, since: string): boolean =>
+    Date.parse(snapshot.at) - Date.parse(since) < seconds * 1000;
 
-  const routes = snapshot.bgpStatuses.map(routeStatus).flatMap(({ service, node, peers }) => {
-    const since = downNodes.get(node);
-    if (since === undefined || stopped.has(node)) return [];
-    const downSeconds = (Date.parse(snapshot.at) - Date.parse(since)) / 1000;
-    return [...holdTimes].flatMap(([peer, holdTimeSeconds]) => {
-      if (holdTimeSeconds === undefined || !peers.includes(peer.name)) return [];
-      const hasExpired = holdTimeSeconds > 0 && downSeconds >= holdTimeSeconds;
-      return hasExpired ? [] : [{ service, node, router: describePeer(peer), holdTimeSeconds }];
+  const routes = snapshot.bgpStatuses
+    .map(routeStatus)
+    .flatMap(({ service, node, peers: names }) => {
+      const since = downNodes.get(node);
+      if (since === undefined) return [];
+      const stop = stops.get(node);
+      return peers.flatMap(({ peer, holdTimeSeconds, restart }): StaleRoute[] => {
+        if (holdTimeSeconds === undefined || !names.includes(peer.name)) return [];
+        const route = { service, node, router: describePeer(peer), holdTimeSeconds };
+        if (stop === undefined) {
+          return holdTimeSeconds === 0 || isWithin(holdTimeSeconds, since) ? [route] : [];
+        }
+        const restartTimeSeconds = stop.kept && restart?.[stop.kept];
+        if (restartTimeSeconds === undefined) return [];
+        return isWithin(restartTimeSeconds, stop.at ?? since)
+          ? [{ ...route, restartTimeSeconds }]
+          : [];
+      });
     });
-  });
   return Map.groupBy(routes, ({ service }) => service);
 }
 
@@ -77,15 +94,26 @@ function holdTimeOf(peer: BgpPeer, sessions: readonly SessionStatus[]): number |
   return negotiated.length === 0 ? peer.holdTimeSeconds : Math.max(...negotiated);
 }
 
-/**
- * Returns the nodes whose speaker container has terminated. They leave no stale routes: in a
- * graceful shutdown, the speaker closes its BGP sessions, and then the kubelet reports its end.
- */
-function nodesWithStoppedSpeaker({ pods }: Snapshot): ReadonlySet<string | undefined> {
-  const stopped = heraldPodsOf(pods, "speaker").filter(({ status }) =>
-    status?.containerStatuses?.some(({ state }) => state?.terminated !== undefined),
-  );
-  return new Set(stopped.map(({ spec }) => spec?.nodeName));
+/** When a speaker's container has ended, and which restart time applies: none in a shutdown. */
+interface Stop {
+  readonly at: string | undefined;
+  readonly kept: keyof RestartTimes | undefined;
+}
+
+/** The speakers that have ended, and so have closed their BGP sessions, by their node. */
+function stopsOfSpeakers({ pods }: Snapshot): ReadonlyMap<string | undefined, Stop> {
+  const stops = new Map<string | undefined, Stop>();
+  for (const { metadata, spec, status } of heraldPodsOf(pods, "speaker")) {
+    const end = status?.containerStatuses?.find(({ state }) => state?.terminated)?.state
+      ?.terminated;
+    if (end === undefined) continue;
+    const planned = metadata.deletionTimestamp === undefined ? undefined : "plannedSeconds";
+    stops.set(spec?.nodeName, {
+      at: end.finishedAt,
+      kept: end.exitCode === 0 ? planned : "crashSeconds",
+    });
+  }
+  return stops;
 }
 
 /**
@@ -96,12 +124,18 @@ function nodesWithStoppedSpeaker({ pods }: Snapshot): ReadonlySet<string | undef
 export function describeStaleRoutes(routes: readonly StaleRoute[]): string {
   const routers = [...new Set(routes.map(({ router }) => router))];
   const nodes = [...new Set(routes.map(({ node }) => node))];
-  const times = new Set(routes.map(({ holdTimeSeconds }) => holdTimeSeconds));
-  const end = times.has(0)
-    ? "indefinitely, because the router has chosen a hold time of 0"
-    : `until the hold time of ${Math.max(...times)} s expires`;
   return (
     `The ${routers.length === 1 ? "router" : "routers"} ${listOf(routers)} can keep sending ` +
-    `connections to ${listOf(nodes)} ${end}.`
+    `connections to ${listOf(nodes)} ${describeEnd(routes)}.`
   );
+}
+
+function describeEnd(routes: readonly StaleRoute[]): string {
+  const holdTimes = routes.flatMap((each) => (each.restartTimeSeconds ? [] : each.holdTimeSeconds));
+  if (holdTimes.includes(0)) return "indefinitely, because the router has chosen a hold time of 0";
+  const hold = Math.max(0, ...new Set(holdTimes));
+  const restart = Math.max(...new Set(routes.map((each) => each.restartTimeSeconds ?? 0)));
+  return hold >= restart
+    ? `until the hold time of ${hold} s expires`
+    : `until the restart time of ${restart} s expires`;
 }

@@ -10,8 +10,9 @@ import { listPodsCommand } from "../../status/herald-pods.ts";
 import { quoteMistyped } from "../../typing-mistakes.ts";
 import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
-import { isServing } from "../cluster/restarts.ts";
+import { isDown, isServing } from "../cluster/restarts.ts";
 import { explainMissingFamily, explainUnsent, listSessions } from "./bgp.ts";
+import { describeKeptRoutes, keptRouteTimes } from "./kept-routes.ts";
 import { type Unreachable, unreachable, unreported } from "./result.ts";
 import { describeAddresses, type ServiceState } from "./service-state.ts";
 
@@ -45,7 +46,7 @@ export function explainUnrouted(
   const ingress = [...new Set(advertisers.flatMap(ipsOf))];
   const address = describeAddresses({ ingress });
   const running = advertisers.filter(({ node }) => isServing(node.name, cluster.parts));
-  if (running.length === 0) return explainNoSpeaker(namesOf(advertisers), address, cluster);
+  if (running.length === 0) return explainAbsentSpeakers(namesOf(advertisers), address, cluster);
   const reported = routes.length > 0 ? explainUnsent(routes, { ingress }, cluster) : undefined;
   if (reported !== undefined) return reported;
 
@@ -70,6 +71,20 @@ export function explainNoSpeaker(
   );
 }
 
+/** As `explainNoSpeaker`, with the time for which routers keep the routes of those nodes. */
+function explainAbsentSpeakers(
+  nodes: readonly string[],
+  address: string,
+  cluster: ClusterInfo,
+): Unreachable {
+  const result = explainNoSpeaker(nodes, address, cluster);
+  const up = nodes.filter((node) => !isDown(node, cluster.parts));
+  const times = up.length === 0 ? undefined : keptRouteTimes(up, cluster.parts);
+  if (times === undefined) return result;
+  const keptRoutes = { nodes: up, seconds: times.plannedSeconds };
+  return { ...result, message: result.message + describeKeptRoutes(times), keptRoutes };
+}
+
 /** Why no BGPPeer of a running speaker is configured to get the IP. Undefined if one is. */
 function explainPeers(
   advertisers: readonly AdvertisingNode[],
@@ -86,7 +101,7 @@ function explainPeers(
       .some((peer) => announcements.some((each) => each.ip === ip && reaches(peer, each, family))),
   );
   if (withPeer.some(({ node }) => isServing(node.name, cluster.parts))) return undefined;
-  if (withPeer.length > 0) return explainNoSpeaker(namesOf(withPeer), ip, cluster);
+  if (withPeer.length > 0) return explainAbsentSpeakers(namesOf(withPeer), ip, cluster);
 
   const all = ofIp.flatMap(({ announcements }) => announcements);
   const named = peers.filter(({ name }) => all.some((each) => isAddressedTo(name, each)));
