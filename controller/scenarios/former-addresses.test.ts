@@ -2,8 +2,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Allocator } from "../../lib/allocator/allocator.ts";
 import { namespaces, type Service } from "../../lib/kube/objects.ts";
-import type { Controller } from "../assignment/controller.ts";
-import { ANNOTATION, CONDITION, DUAL_STACK, World } from "./world-fake.ts";
+import { Cluster } from "./cluster-fake.ts";
+import { ANNOTATION, CONDITION, DUAL_STACK, type World } from "./world-fake.ts";
 
 const RANGE = "10.0.0.1-10.0.0.9";
 const TYPO = "10.0.9.1-10.0.9.9";
@@ -13,46 +13,6 @@ const POOL = "metallb.io/address-pool";
 const KEY = "metallb.io/allow-shared-ip";
 
 type ServiceOptions = Parameters<World["service"]>[1];
-
-/** A world whose controller can restart whenever the test has waited. */
-class Cluster extends World {
-  #controller: Controller | undefined;
-  readonly #restarts: boolean;
-
-  constructor(restarts: boolean) {
-    super();
-    this.#restarts = restarts;
-  }
-
-  /** Lets a grace period pass, or this time. */
-  async wait(ms = 40_000): Promise<void> {
-    this.#controller ??= await this.lead();
-    await this.settle(ms);
-    if (this.#restarts) await this.withoutController(() => {});
-  }
-
-  async withoutController(change: () => void): Promise<void> {
-    await this.#controller?.stop();
-    change();
-    this.#controller = await this.lead();
-  }
-
-  /** Gives the pool "lan" these addresses, and waits. */
-  async lan(addresses: string | string[], spec: object = {}): Promise<void> {
-    this.pool("lan", [addresses].flat(), spec);
-    await this.wait();
-  }
-
-  annotate(name: string, annotations: Record<string, string>): void {
-    this.change(name, ({ metadata }) => {
-      metadata.annotations = { ...metadata.annotations, ...annotations };
-    });
-  }
-
-  message(name: string): string | undefined {
-    return this.get(name).status?.conditions?.find(({ type }) => type === CONDITION)?.message;
-  }
-}
 
 describe.each([false, true])("with restarts: %s", (restarts) => {
   /** The Service "shop" has 10.0.0.5, which isn't the lowest IP of the pool "lan". */
@@ -228,7 +188,8 @@ describe.each([false, true])("with restarts: %s", (restarts) => {
   });
 
   test.each([
-    ["lan", false, "10.0.0.5"],
+    ["lan", true, "10.0.0.5"],
+    ["lan", false, "10.0.9.1"],
     ["other", true, "10.0.0.5"],
     ["other", false, "10.0.9.1"],
   ])("if the IP appears in pool %s with autoAssign %s: %s", async (name, autoAssign, expected) => {

@@ -45,7 +45,7 @@ test.each([
   expect(world.condition("new")).toBe(expected);
 });
 
-test("takes the IP once another namespace matches, and returns it when none does", async () => {
+test("takes the IP once another namespace matches, and returns it if its own does", async () => {
   const world = await afterSwitch();
   label(world, "other");
   await world.settle(20_000);
@@ -53,6 +53,9 @@ test("takes the IP once another namespace matches, and returns it when none does
   await world.settle(20_000);
   expect(world.ip("shop")).toBeUndefined();
   world.client.remove(namespaces, { name: "other" });
+  await world.settle();
+  expect(world.ip("shop")).toBeUndefined();
+  label(world, "default");
   await world.settle();
   expect(world.ip("shop")).toBe("10.0.0.5");
 });

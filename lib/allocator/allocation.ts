@@ -1,6 +1,12 @@
 /** Requests to the allocator, and their results. */
 import type { Pool } from "../config/config.ts";
-import { type IpAddress, type IpFamily, sameAddresses } from "../net/ip-address.ts";
+import {
+  includesAddress,
+  type IpAddress,
+  type IpFamily,
+  rangeContains,
+  sameAddresses,
+} from "../net/ip-address.ts";
 import { isSameExcept } from "../same-fields.ts";
 import type { SharingConfig } from "./sharing.ts";
 
@@ -65,17 +71,32 @@ export interface Allocation {
   readonly pool: string;
   /** How the Service shares its addresses with others. Undefined if it has no sharing key. */
   readonly sharing: SharingConfig | undefined;
+  /** The pool's restrictions against the Service when the allocation was last valid, if any. */
+  readonly despite?: readonly Restriction[] | undefined;
 }
 
 /**
- * The addresses that a Service had before a change of a pool or a namespace took at least one of
- * them. It gets them back once it may have them again.
+ * A field by which a pool keeps a Service out, although it takes no address from it:
+ * `autoAssign: false`, or namespace selectors that match no namespace.
  */
-export interface FormerAddresses {
+export type Restriction = "autoAssign" | "namespaceSelectors";
+
+/** An allocation of which a change of a pool or a namespace has taken at least one address. */
+export interface LostAllocation {
   /** One or two addresses. The Service may still have one of two. */
   readonly addresses: readonly IpAddress[];
   /** The pool that they came from. */
   readonly pool: string;
+  /** The restrictions of that pool which don't prevent the return, because they applied before. */
+  readonly despite?: readonly Restriction[] | undefined;
+}
+
+/** The first allocation that a Service has lost. It gets that back once it may have it again. */
+export interface FormerAddresses extends LostAllocation {
+  /** The replacements that it has lost since, the oldest first. Absent if there are none. */
+  readonly replacements?: readonly LostAllocation[] | undefined;
+  /** Set if a pool has one of the addresses, but a restriction keeps the Service from it. */
+  readonly isKeptOut?: boolean | undefined;
   /** The digest of what the Service requested then. It gets nothing back once that has changed. */
   readonly request: string | undefined;
   /**
@@ -138,11 +159,11 @@ export interface ObservedAddresses {
   readonly inStatus?: readonly IpAddress[];
 }
 
-/** Whether two allocations are equal, apart from their pool. */
+/** Whether two allocations are equal, apart from what they say about their pool. */
 export function isSameUse(a: Allocation | undefined, b: Allocation | undefined): boolean {
   // The order of the addresses doesn't matter.
   const hasSameAddresses = sameAddresses(a?.addresses ?? [], b?.addresses ?? []);
-  return hasSameAddresses && isSameExcept(a, b, "addresses", "pool");
+  return hasSameAddresses && isSameExcept(a, b, "addresses", "pool", "despite");
 }
 
 /** What is known about the addresses in a Service's status. */
@@ -152,6 +173,7 @@ export interface AdoptOptions {
   readonly pool?: string | undefined;
   /** The Service may be in its grace period, so it keeps an address despite a sharing conflict. */
   readonly mayConflict?: boolean;
+  readonly despite?: readonly Restriction[] | undefined;
 }
 
 /** Whether the pool's spec has the IP families that the request needs, free or not. */
@@ -162,4 +184,43 @@ export function hasFamilies(
   const ranges = pool.declared ?? pool.ranges;
   const has = (family: IpFamily): boolean => ranges.some((range) => range.family === family);
   return preferDualStack ? families.some(has) : families.every(has);
+}
+
+/** The restrictions by which the pool keeps the Service out. Undefined if it has none. */
+export function restrictionsOf(pool: Pool, request: KnownRequest): Restriction[] | undefined {
+  const isRequested =
+    request.pool === pool.name ||
+    request.addresses?.some((each) => pool.ranges.some((range) => rangeContains(range, each)));
+  const restrictions: Restriction[] = [];
+  if (!pool.autoAssign && isRequested !== true) restrictions.push("autoAssign");
+  if (request.tolerates?.(pool) === true && !request.admits(pool)) {
+    restrictions.push("namespaceSelectors");
+  }
+  return restrictions.length === 0 ? undefined : restrictions;
+}
+
+/** All allocations that a Service has lost, the oldest first. */
+export function lostAllocationsOf(former: FormerAddresses | undefined): LostAllocation[] {
+  if (former === undefined) return [];
+  const { addresses, pool, despite, replacements = [] } = former;
+  return [{ addresses, pool, despite }, ...replacements];
+}
+
+/** The addresses of all allocations that a Service has lost, the oldest first, each once. */
+export function allAddressesOf(former: FormerAddresses | undefined): IpAddress[] {
+  return lostAllocationsOf(former)
+    .flatMap(({ addresses }) => addresses)
+    .filter((address, index, all) => !includesAddress(all.slice(0, index), address));
+}
+
+/** The record with only the addresses that pass the test. Undefined if none does. */
+export function filterFormer(
+  former: FormerAddresses | undefined,
+  test: (address: IpAddress) => boolean,
+): FormerAddresses | undefined {
+  const [first, ...others] = lostAllocationsOf(former)
+    .map((each) => ({ ...each, addresses: each.addresses.filter(test) }))
+    .filter(({ addresses }) => addresses.length > 0);
+  if (former === undefined || first === undefined) return undefined;
+  return { ...former, ...first, replacements: others.length === 0 ? undefined : others };
 }

@@ -274,8 +274,10 @@ describe("wide ranges", () => {
 /** A reference model with the allocator's rules in the simplest form: it tries every IP. */
 class Model {
   allocated = new Map<string, string>();
-  /** The address that each Service has lost with its pool, and gets back. */
-  former = new Map<string, string>();
+  /** The addresses that each Service has lost with its pool, the oldest first. */
+  former = new Map<string, string[]>();
+  /** Those of `former` that the Service lacks now. The Service whose set changed last is last. */
+  lost = new Map<string, string[]>();
   pools: { name: string; addresses: string[] }[];
 
   constructor(pools: { name: string; addresses: string[] }[]) {
@@ -299,11 +301,11 @@ class Model {
       );
       if (candidates.length === 0) return requested.pool === undefined ? "NoPools" : "UnknownPool";
       const mine = this.allocated.get(service);
-      const former = requested.pool === undefined ? this.former.get(service) : undefined;
+      const former = requested.pool === undefined ? this.former.get(service) : [];
       const all = candidates.flatMap((each) => each.addresses);
-      const lost = [...this.former.values()];
+      const lost = [...this.lost.values()].flat();
       found =
-        all.find((address) => address === former) ??
+        former?.find((address) => all.includes(address)) ??
         all.find((address) => address === mine) ??
         all.find((address) => !taken.has(address) && !lost.includes(address));
       for (const each of candidates) {
@@ -311,14 +313,30 @@ class Model {
       }
       if (found === undefined) return "NoFreeAddress";
     }
-    if ((requested.address ?? requested.pool) !== undefined) this.former.delete(service);
+    const isBack = this.former.get(service)?.[0] === found;
+    if (isBack || (requested.address ?? requested.pool) !== undefined) this.former.delete(service);
     this.assign(service, found);
     return found;
   }
 
   assign(service: string, address: string): void {
     this.allocated.set(service, address);
-    for (const [other, lost] of this.former) if (lost === address) this.former.delete(other);
+    for (const [other, former] of this.former) {
+      if (other !== service) {
+        this.setFormer(
+          other,
+          former.filter((each) => each !== address),
+        );
+      }
+    }
+    this.setFormer(service, this.former.get(service) ?? []);
+  }
+
+  setFormer(service: string, former: string[]): void {
+    this.former.set(service, former);
+    const lost = former.filter((each) => each !== this.allocated.get(service));
+    if (lost.join() !== this.lost.get(service)?.join()) this.lost.delete(service);
+    this.lost.set(service, lost);
   }
 
   adopt(service: string, address: string): void {
@@ -334,9 +352,11 @@ class Model {
     for (const [service, address] of [...this.allocated].sort()) {
       if (!pools.some((each) => each.addresses.includes(address))) {
         this.allocated.delete(service);
-        if (!this.former.has(service)) this.former.set(service, address);
+        const former = new Set([...(this.former.get(service) ?? []), address]);
+        this.former.set(service, [...former].slice(0, 4));
       }
       this.allocate(service, {});
+      this.setFormer(service, this.former.get(service) ?? []);
     }
   }
 }
@@ -480,7 +500,7 @@ describe("against a model that walks every address", () => {
               case "release":
                 allocator.release(step.service);
                 model.allocated.delete(step.service);
-                model.former.delete(step.service);
+                model.setFormer(step.service, []);
                 break;
               case "adopt":
                 if (allocator.allocations.get(step.service) === undefined) {

@@ -12,14 +12,16 @@
 import type { Pool } from "../config/config.ts";
 import { includesAddress, type IpAddress, sameAddresses } from "../net/ip-address.ts";
 import { isSameExcept } from "../same-fields.ts";
-import type {
-  AdoptOptions,
-  AllocationChange,
-  Decision,
-  Allocation,
-  FormerAddresses,
-  KnownRequest,
-  ObservedAddresses,
+import {
+  type AdoptOptions,
+  allAddressesOf,
+  type AllocationChange,
+  type Decision,
+  type Allocation,
+  filterFormer,
+  type FormerAddresses,
+  type KnownRequest,
+  type ObservedAddresses,
 } from "./allocation.ts";
 import { AllocatorState } from "./allocator-state.ts";
 import { type DecisionContext, decide } from "./decide.ts";
@@ -98,7 +100,7 @@ export class Allocator {
   adopt(
     service: string,
     inStatus: readonly IpAddress[],
-    { sharing, pool: former, mayConflict = false }: AdoptOptions = {},
+    { sharing, pool: former, mayConflict = false, despite }: AdoptOptions = {},
   ): void {
     const addresses: IpAddress[] = [];
     for (const address of inStatus) {
@@ -111,7 +113,7 @@ export class Allocator {
     if (pool === undefined || addresses.length === 0) return;
     this.commit({
       service,
-      allocation: { addresses, pool, sharing },
+      allocation: { addresses, pool, sharing, ...(despite && { despite }) },
       former: this.formerOf(service),
     });
     this.#state.newlyAssigned.delete(service);
@@ -132,7 +134,7 @@ export class Allocator {
     const state = this.#state;
     if (former !== undefined) state.former.set(service, former);
     else if (!state.former.delete(service)) return;
-    const lost = without(former?.addresses ?? [], this.allocations.get(service)?.addresses ?? []);
+    const lost = without(allAddressesOf(former), this.allocations.get(service)?.addresses ?? []);
     // The index keeps the order of the losses, in which other Services get these addresses.
     if (sameAddresses(state.lost.addressesOf(service), lost)) return;
     for (const address of without(state.lost.replace(service, lost), lost)) {
@@ -145,11 +147,11 @@ export class Allocator {
    * another Service has got since. Call it after the other Services have been adopted.
    */
   adoptFormer(service: string, former: FormerAddresses, sharing: SharingConfig | undefined): void {
-    const addresses = former.addresses.filter((address) => {
+    const remaining = filterFormer(former, (address) => {
       const kind = this.#state.usage.on(address).conflict(service, sharing)?.kind;
       return kind !== "exclusive" && kind !== "key";
     });
-    if (addresses.length > 0) this.setFormer(service, { ...former, addresses });
+    if (remaining !== undefined) this.setFormer(service, remaining);
   }
 
   /**
@@ -230,12 +232,8 @@ export class Allocator {
   #endReturnsTo(address: IpAddress, newOwner: string): void {
     if (includesAddress(this.#state.lost.addressesOf(newOwner), address)) return;
     for (const service of this.formerOwnersOf(address)) {
-      const former = this.formerOf(service);
-      const addresses = without(former?.addresses ?? [], [address]);
-      this.setFormer(
-        service,
-        former && addresses.length > 0 ? { ...former, addresses } : undefined,
-      );
+      const isOther = (each: IpAddress): boolean => !includesAddress([address], each);
+      this.setFormer(service, filterFormer(this.formerOf(service), isOther));
     }
   }
 

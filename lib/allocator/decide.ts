@@ -1,11 +1,12 @@
 /** Decides which addresses a Service should have. Changes nothing. */
 import { includesAddress, type IpAddress } from "../net/ip-address.ts";
-import type {
-  AllocationRequest,
-  Decision,
-  Allocation,
-  KnownRequest,
-  Outcome,
+import {
+  type AllocationRequest,
+  type Decision,
+  type Allocation,
+  type KnownRequest,
+  type Outcome,
+  restrictionsOf,
 } from "./allocation.ts";
 import type { AllocatorState } from "./allocator-state.ts";
 import { withFormerAddresses } from "./former-addresses.ts";
@@ -52,7 +53,20 @@ export function decide(
       ? keep(state, request, isInGracePeriod)
       : serve(state, { ...request, addresses }, { ...context, isInGracePeriod });
   const amended = withFormerAddresses(state, request, outcome, context.wallMs ?? 0);
-  return { service, hasCrossNamespaceConflict, ...amended };
+  return { service, hasCrossNamespaceConflict, ...withRestrictions(state, request, amended) };
+}
+
+/** Notes in a valid allocation by which restrictions its pool would keep the Service out. */
+function withRestrictions(state: AllocatorState, request: KnownRequest, outcome: Outcome): Outcome {
+  const { allocation, grace } = outcome;
+  const pool = allocation && state.pools.byName.get(allocation.pool);
+  if (allocation === undefined || pool === undefined || grace !== undefined) return outcome;
+  // What an invalid pool restricts is unknown.
+  const despite =
+    pool.hasError === true
+      ? state.allocations.get(request.service)?.despite
+      : restrictionsOf(pool, request);
+  return despite === undefined ? outcome : { ...outcome, allocation: { ...allocation, despite } };
 }
 
 /** Grants the request if possible. Otherwise, the Service keeps the addresses that it may. */

@@ -1,22 +1,28 @@
 /**
  * Gives a Service back the addresses that it has lost through a change of a pool or a namespace.
  * Such a change is often a mistake, and clients still use the addresses when it's corrected.
- * Changes nothing.
+ * A return never undoes a change of who may have the addresses. Changes nothing.
  */
 import { hash } from "node:crypto";
+import type { Pool } from "../config/config.ts";
 import {
+  compareIpAddresses,
   formatIpAddress,
   includesAddress,
   type IpAddress,
   sameAddresses,
 } from "../net/ip-address.ts";
-import type {
-  Allocation,
-  AllocationRequest,
-  FormerAddresses,
-  KnownRequest,
-  Outcome,
-  RefusalReason,
+import {
+  type Allocation,
+  type AllocationRequest,
+  filterFormer,
+  type FormerAddresses,
+  type KnownRequest,
+  type LostAllocation,
+  lostAllocationsOf,
+  type Outcome,
+  type RefusalReason,
+  restrictionsOf,
 } from "./allocation.ts";
 import type { AllocatorState } from "./allocator-state.ts";
 import { AddressSearch, requestsOther } from "./search.ts";
@@ -27,6 +33,12 @@ import { AddressSearch, requestsOther } from "./search.ts";
  * may have followed it to the replacement, and the return would cut them off.
  */
 const RETURN_WITHIN_MS = 3_600_000;
+
+/**
+ * How many lost replacements are remembered. The first may be a deliberate renumbering, and later
+ * ones are mostly further mistakes. Each makes the Service's condition a sentence longer.
+ */
+const MAX_REPLACEMENTS = 3;
 
 /** The refusals of a Service's own addresses that a change of a pool or a namespace can cause. */
 const POOL_REASONS: readonly (RefusalReason | undefined)[] = [
@@ -53,21 +65,46 @@ export function withFormerAddresses(
     known !== undefined &&
     known.request === digestOf(request) &&
     wallMs < (known.until ?? Infinity);
-  const recorded = isValid ? known : lostThroughPools(state, request, outcome);
-  if (recorded === undefined || outcome.partner !== undefined) return outcome;
+  const first = isValid ? undefined : lostThroughPools(state, request, outcome);
+  const recorded = isValid ? known : first && { ...first, request: digestOf(request) };
+  const former = filterFormer(recorded, ({ family }) => request.families.includes(family));
+  if (former === undefined || outcome.partner !== undefined) return outcome;
 
-  const isWanted = ({ family }: IpAddress): boolean => request.families.includes(family);
-  const former = { ...recorded, addresses: recorded.addresses.filter(isWanted) };
-  const amended = returnTo(former, { state, request, outcome }) ?? outcome;
+  const amended = returnToOldest(former, { state, request, outcome });
   const next = amended.allocation?.addresses ?? [];
-  if (former.addresses.every((address) => includesAddress(next, address))) return amended;
+  const lacking = former.addresses.filter((address) => !includesAddress(next, address));
+  if (lacking.length === 0) return amended;
 
+  const replacements = withReplacement(former, lostThroughPools(state, request, amended));
+  const isKeptOut = lacking.some((address) => {
+    const pool = state.pools.poolOfAll([address]);
+    return pool !== undefined && keepsOut(pool, former, { state, request, outcome: amended });
+  });
   const hasReplacement = next.some((address) => !includesAddress(former.addresses, address));
   const hasMoved = !sameAddresses(state.allocations.get(request.service)?.addresses ?? [], next);
   // The Service's condition stores whole seconds.
   const fromNow = Math.ceil((wallMs + RETURN_WITHIN_MS) / 1000) * 1000;
-  const until = hasMoved ? fromNow : (former.until ?? fromNow);
-  return { ...amended, former: { ...former, until: hasReplacement ? until : undefined } };
+  const end = hasMoved ? fromNow : (former.until ?? fromNow);
+  const until = hasReplacement ? end : undefined;
+  return { ...amended, former: { ...former, replacements, isKeptOut, until } };
+}
+
+/** The replacements of the record, with one that is lost now. A known one keeps its position. */
+function withReplacement(
+  { addresses, replacements }: FormerAddresses,
+  lost: LostAllocation | undefined,
+): readonly LostAllocation[] | undefined {
+  if (lost === undefined || lost.addresses.every((each) => includesAddress(addresses, each))) {
+    return replacements;
+  }
+  const all = replacements ?? [];
+  const index = all.findIndex((each) => sameAddresses(each.addresses, lost.addresses));
+  return index < 0 ? [...all, lost].slice(0, MAX_REPLACEMENTS) : all.with(index, lost);
+}
+
+/** The `until` of a record as statuses store it: RFC 3339, whole seconds. */
+export function formatDeadline(until: number): string {
+  return new Date(until).toISOString().replace(".000", "");
 }
 
 /**
@@ -89,7 +126,7 @@ function lostThroughPools(
   state: AllocatorState,
   request: KnownRequest,
   { allocation, refusal }: Outcome,
-): FormerAddresses | undefined {
+): LostAllocation | undefined {
   const current = state.allocations.get(request.service);
   const next = allocation?.addresses ?? [];
   if (current === undefined || current.addresses.every((each) => includesAddress(next, each))) {
@@ -100,7 +137,11 @@ function lostThroughPools(
   const pool = wantsToMove ? undefined : request.pool;
   const violation = new AddressSearch(state, { ...request, pool }).validate();
   if (!POOL_REASONS.includes(violation?.reason)) return undefined;
-  return { addresses: current.addresses, pool: current.pool, request: digestOf(request) };
+  // If the pool itself has refused the Service, then more than its ranges has changed.
+  const own = state.pools.byName.get(current.pool);
+  const isRevoked = own !== undefined && !request.admits(own) && request.tolerates?.(own) !== true;
+  const despite = isRevoked ? undefined : current.despite;
+  return { addresses: current.addresses, pool: current.pool, despite };
 }
 
 /** A request, and what it leads to if the Service doesn't return to a former address. */
@@ -110,8 +151,26 @@ interface Situation {
   readonly outcome: Outcome;
 }
 
-/** The outcome that gives the Service its former addresses, or else one of two, if there is one. */
-function returnTo(former: FormerAddresses, situation: Situation): Outcome | undefined {
+/** The outcome that gives the Service the oldest lost address of each family that it may have. */
+function returnToOldest(former: FormerAddresses, situation: Situation): Outcome {
+  let { outcome } = situation;
+  // What the Service has of an older allocation, it doesn't give up for a younger one.
+  let held: readonly IpAddress[] = [];
+  for (const lost of lostAllocationsOf(former)) {
+    const open = lost.addresses.filter(({ family }) =>
+      held.every((each) => each.family !== family),
+    );
+    const addresses = [...held, ...open].sort(compareIpAddresses);
+    const wanted = held.length === 0 ? lost : { ...lost, addresses };
+    outcome = returnTo(wanted, { ...situation, outcome }) ?? outcome;
+    const next = outcome.allocation?.addresses ?? [];
+    held = addresses.filter((address) => includesAddress(next, address));
+  }
+  return outcome;
+}
+
+/** The outcome that gives the Service these lost addresses, or else one of two, if there is one. */
+function returnTo(former: LostAllocation, situation: Situation): Outcome | undefined {
   const { state, request, outcome } = situation;
   const otherwise = outcome.allocation?.addresses ?? [];
   const isLacking = (address: IpAddress): boolean => !includesAddress(otherwise, address);
@@ -159,18 +218,30 @@ function despiteRequest(
 
 /** Finds the former addresses that `narrowed` names, if the Service may have them. */
 function findFormer(
-  former: FormerAddresses,
+  former: LostAllocation,
   narrowed: AllocationRequest | undefined,
-  { state, request, outcome }: Situation,
+  situation: Situation,
 ): Allocation | undefined {
+  const { state, request } = situation;
   const pool = narrowed && state.pools.poolOfAll(narrowed.addresses);
   if (narrowed === undefined || pool === undefined) return undefined;
-  // A pool without autoAssign is open only to the Services that ask for it, or that it has served.
-  const isOpen =
-    pool.autoAssign ||
-    [former.pool, request.pool, outcome.allocation?.pool].includes(pool.name) ||
-    request.addresses?.some((address) => includesAddress(narrowed.addresses, address)) === true;
-  if (!isOpen) return undefined;
-  const found = new AddressSearch(state, narrowed, { former: former.addresses }).find();
+  if (keepsOut(pool, former, situation)) return undefined;
+  const admits = (each: Pool): boolean =>
+    request.admits(each) || request.tolerates?.(each) === true;
+  const options = { former: former.addresses };
+  const found = new AddressSearch(state, { ...narrowed, admits }, options).find();
   return "reason" in found ? undefined : found;
+}
+
+/** Whether the pool has a restriction against the Service that is newer than its lost addresses. */
+function keepsOut(pool: Pool, lost: LostAllocation, situation: Situation): boolean {
+  const { state, request, outcome } = situation;
+  const excused = lost.pool === pool.name ? [...(lost.despite ?? [])] : [];
+  if (outcome.allocation?.pool === pool.name) {
+    const { addresses: current = [] } = state.allocations.get(request.service) ?? {};
+    // If the pool gives the Service another address anyway, that may as well be its own.
+    if (outcome.allocation.addresses.some((each) => !includesAddress(current, each))) return false;
+    excused.push("autoAssign");
+  }
+  return restrictionsOf(pool, request)?.some((each) => !excused.includes(each)) === true;
 }

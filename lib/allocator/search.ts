@@ -128,7 +128,7 @@ export class AddressSearch {
     if (admits(pool)) return true;
     if (tolerates?.(pool) !== true) return false;
     const { addresses = [] } = this.#state.allocations.get(service) ?? {};
-    return [...addresses, ...this.#former].some((address) => this.#poolOf([address]) === pool);
+    return addresses.some((address) => this.#poolOf([address]) === pool);
   }
 
   #poolOf(addresses: readonly IpAddress[]): Pool | undefined {

@@ -4,7 +4,7 @@
  * use it. Pure.
  */
 
-import type { AllocationRequest } from "../allocator/allocation.ts";
+import { allAddressesOf, type AllocationRequest, restrictionsOf } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { digestOf } from "../allocator/former-addresses.ts";
 import { compareText } from "../compare-text.ts";
@@ -13,7 +13,12 @@ import type { Labels } from "../config/config.ts";
 import { keyOf, namespacedNameOf, type Service } from "../kube/objects.ts";
 import { includesAddress, type IpAddress } from "../net/ip-address.ts";
 import { externalIpsOf, otherClassIpsOf } from "../placement/external-ips.ts";
-import { originOf, ORIGINS, recordedFormerOf } from "./assignment-condition.ts";
+import {
+  originOf,
+  ORIGINS,
+  recordedFormerOf,
+  recordedRestrictionsOf,
+} from "./assignment-condition.ts";
 import { toleranceOf } from "./pool-access.ts";
 import { decideService, type ServiceDecision } from "./service-plan.ts";
 import { hasSharingKey, readServiceRequest, type ServiceRequest } from "./service-request.ts";
@@ -182,9 +187,10 @@ export class Assigner {
    */
   #askFormerOwners(decision: ServiceDecision, turn: Turn, asked: Set<string>): boolean {
     const { allocator, services: cache } = this.#options;
-    const had = [allocator.allocations.get(decision.service), allocator.formerOf(decision.service)];
+    const { addresses: current = [] } = allocator.allocations.get(decision.service) ?? {};
+    const had = [...current, ...allAddressesOf(allocator.formerOf(decision.service))];
     for (const address of decision.allocation?.addresses ?? []) {
-      if (had.some((each) => includesAddress(each?.addresses ?? [], address))) continue;
+      if (includesAddress(had, address)) continue;
       let hasAsked = false;
       for (const key of allocator.formerOwnersOf(address)) {
         const owner = asked.has(key) ? undefined : cache.get(key);
@@ -211,7 +217,13 @@ export class Assigner {
     if ("request" in parsed) {
       const mayConflict = pool !== undefined && this.#mayHaveShared(service);
       const { sharing } = parsed.request;
-      allocator.adopt(key, statusAddresses(service), { sharing, pool, mayConflict });
+      const inStatus = statusAddresses(service);
+      const present = allocator.pools.poolOfAll(inStatus);
+      const despite =
+        present !== undefined && present.name === (pool ?? present.name)
+          ? restrictionsOf(present, parsed.request)
+          : recordedRestrictionsOf(service, inStatus);
+      allocator.adopt(key, inStatus, { sharing, pool, mayConflict, despite });
     }
   }
 

@@ -5,11 +5,23 @@
  * wording of what is parsed here must stay the same.
  */
 
-import type { AllocationChange, FormerAddresses } from "../allocator/allocation.ts";
+import {
+  type Decision,
+  type FormerAddresses,
+  type LostAllocation,
+  lostAllocationsOf,
+  type Restriction,
+} from "../allocator/allocation.ts";
+import { formatDeadline } from "../allocator/former-addresses.ts";
 import { addressList, OBJECT_NAME } from "../allocator/refusals.ts";
 import { ADDRESS_ASSIGNED, GAINED_SENTENCE, gainedSentence } from "../config/service-conditions.ts";
 import type { Service } from "../kube/objects.ts";
-import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../net/ip-address.ts";
+import {
+  formatIpAddress,
+  type IpAddress,
+  sameAddresses,
+  tryParseIpAddress,
+} from "../net/ip-address.ts";
 import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
 import { statusAddresses } from "./service-status.ts";
 
@@ -27,15 +39,39 @@ export type Origin = (typeof ORIGINS)[number];
 const KEEPS = "The Service keeps";
 
 /**
+ * When the Service gets its former addresses back. Version 0.1.0 knows only the first wording, and
+ * ignores restrictions. So the second also keeps a rollback from returning a Service despite them.
+ */
+const IF_ALLOWED = "if a pool allows it";
+const IF_OPENED = "if its pool is opened to it";
+
+/** How the message names each restriction. */
+const RESTRICTIONS: ReadonlyMap<Restriction, string> = new Map([
+  ["autoAssign", "autoAssign: false"],
+  ["namespaceSelectors", "the namespaceSelectors"],
+]);
+
+const ADDRESSES = String.raw`[\da-f.:]+(?: and [\da-f.:]+)?`;
+const ASSIGNMENT = String.raw`${ADDRESSES} from pool "[\w.-]+"\. `;
+
+/**
  * The sentence that records a Service's former addresses. It counts only before any text that a
- * tenant can influence: at the start of the message, or after a plain assignment. A pool's name
- * after KEEPS is such a text, because it can come from an annotation.
+ * tenant can influence: at the start of the message, or after a plain assignment.
  */
 const FORMER_SENTENCE = new RegExp(
-  String.raw`^(?<assignment>[\da-f.:]+(?: and [\da-f.:]+)? from pool "[\w.-]+"\. )?` +
-    String.raw`The Service had (?<addresses>[\da-f.:]+(?: and [\da-f.:]+)?) ` +
-    String.raw`from pool "(?<pool>[\w.-]+)"(?: \(request (?<request>[\da-f]{8})\))?, ` +
-    String.raw`and gets that back if a pool allows it(?: before (?<until>[\dT:-]+Z))?\. ?`,
+  String.raw`^(?<assignment>${ASSIGNMENT})?The Service had (?<addresses>${ADDRESSES}) ` +
+    String.raw`from pool "(?<pool>[\w.-]+)"(?: \(request (?<request>[\da-f]{8})\))?, and gets ` +
+    String.raw`that back (?:${IF_ALLOWED}|${IF_OPENED})(?: before (?<until>[\dT:-]+Z))?\. ?`,
+);
+
+/** The start of a message without FORMER_SENTENCE. The details follow it directly. */
+const BEFORE_DETAILS = new RegExp(`^(?:${KEEPS} )?${ASSIGNMENT}`);
+
+/** Each detail is a lost replacement, or a restriction despite which the Service had addresses. */
+const DETAILS = new RegExp(
+  String.raw`It (?:later had (?<replacement>${ADDRESSES}) from pool "(?<pool>[\w.-]+)"|` +
+    String.raw`had (?<addresses>${ADDRESSES}) despite (?<restriction>[\w: ]+))\. ?`,
+  "gy",
 );
 
 /**
@@ -45,7 +81,7 @@ const FORMER_SENTENCE = new RegExp(
  * @param gained The one of two addresses that has yet to pass the check for conflicts.
  */
 export function assignmentCondition(
-  { allocation, former }: Pick<AllocationChange, "allocation" | "former">,
+  { allocation, former, grace }: Pick<Decision, "allocation" | "former" | "grace">,
   problem: Pick<NewCondition, "reason" | "message"> | undefined,
   gained?: IpAddress,
 ): NewCondition {
@@ -54,17 +90,24 @@ export function assignmentCondition(
     ...(gained === undefined ? [] : [gainedSentence(formatIpAddress(gained))]),
     ...(former === undefined ? [] : [formerSentence(former)]),
   ];
+  // A controller that starts in the grace period can't see what the pool was like before.
+  const endangered = allocation !== undefined && grace !== undefined ? [allocation] : [];
+  const details = new Set([
+    ...(former?.replacements ?? []).map((each) => `It later had ${describe(each)}.`),
+    ...[...lostAllocationsOf(former), ...endangered].flatMap(restrictionSentences),
+  ]);
   if (allocation === undefined && problem !== undefined) {
-    const message = clipMessage([...record, problem.message].join(" "));
+    const message = clipMessage([...record, ...details, problem.message].join(" "));
     return { type, status: "False", reason: problem.reason, message };
   }
-  const assignment =
-    allocation === undefined ? "" : `${messagePrefix(allocation.addresses)} "${allocation.pool}"`;
+  const assignment = allocation === undefined ? "" : describe(allocation);
   if (problem === undefined) {
-    const message = record.length === 0 ? assignment : `${assignment}. ${record.join(" ")}`;
+    const rest = [...record, ...details].join(" ");
+    const message = rest === "" ? assignment : `${assignment}. ${rest}`;
     return { type, status: "True", reason: "Assigned", message };
   }
-  const message = clipMessage([...record, `${KEEPS} ${assignment}.`, problem.message].join(" "));
+  const sentences = [...record, `${KEEPS} ${assignment}.`, ...details, problem.message];
+  const message = clipMessage(sentences.join(" "));
   return { type, status: "True", reason: "RequestRefused", message };
 }
 
@@ -86,23 +129,62 @@ export function recordedFormerOf(service: Service): FormerAddresses | undefined 
   if (addresses === undefined || pool === undefined) return undefined;
   // MetalLB leaves the condition as it is, so the record is outdated if it has assigned an address.
   if (statusAddresses(service).length > 0 && originOf(service) === "foreign") return undefined;
+  const lost = (list: string, name: string): LostAllocation => ({
+    addresses: parseList(list),
+    pool: name,
+    despite: recordedRestrictionsOf(service, parseList(list)),
+  });
+  const replacements = detailsOf(service).flatMap(({ replacement, pool: name = "" }) =>
+    replacement === undefined ? [] : lost(replacement, name),
+  );
   return {
-    addresses: addresses.split(" and ").flatMap((text) => tryParseIpAddress(text) ?? []),
-    pool,
+    ...lost(addresses, pool),
+    replacements: replacements.length === 0 ? undefined : replacements,
     request,
     until: until === undefined ? undefined : Date.parse(until),
   };
 }
 
-function formerSentence({ addresses, pool, request, until }: FormerAddresses): string {
-  const name = OBJECT_NAME.test(pool) ? pool : "unknown";
+/** The restrictions despite which the Service had these addresses, if its condition records any. */
+export function recordedRestrictionsOf(
+  service: Service,
+  addresses: readonly IpAddress[],
+): Restriction[] | undefined {
+  const texts = detailsOf(service)
+    .filter((each) => sameAddresses(parseList(each["addresses"] ?? ""), addresses))
+    .map(({ restriction }) => restriction);
+  const found = [...RESTRICTIONS].filter(([, text]) => texts.includes(text));
+  return found.length === 0 ? undefined : found.map(([restriction]) => restriction);
+}
+
+function detailsOf(service: Service): Record<string, string | undefined>[] {
+  const rest = messageOf(service)
+    .replace(FORMER_SENTENCE, "$<assignment>")
+    .replace(BEFORE_DETAILS, "");
+  return [...rest.matchAll(DETAILS)].map(({ groups = {} }) => groups);
+}
+
+function parseList(text: string): IpAddress[] {
+  return text.split(" and ").flatMap((each) => tryParseIpAddress(each) ?? []);
+}
+
+function formerSentence(former: FormerAddresses): string {
+  const { request, until, isKeptOut } = former;
   const digest = request === undefined ? "" : ` (request ${request})`;
-  const deadline =
-    until === undefined ? "" : ` before ${new Date(until).toISOString().replace(".000", "")}`;
-  return (
-    `The Service had ${messagePrefix(addresses)} "${name}"${digest}, ` +
-    `and gets that back if a pool allows it${deadline}.`
+  const when = isKeptOut === true ? IF_OPENED : IF_ALLOWED;
+  const deadline = until === undefined ? "" : ` before ${formatDeadline(until)}`;
+  return `The Service had ${describe(former)}${digest}, and gets that back ${when}${deadline}.`;
+}
+
+function restrictionSentences({ addresses, despite = [] }: LostAllocation): string[] {
+  return despite.map(
+    (each) => `It had ${addressList(addresses)} despite ${RESTRICTIONS.get(each)}.`,
   );
+}
+
+/** The addresses and their pool. A pool's name can come from an annotation, which tenants write. */
+function describe({ addresses, pool }: LostAllocation): string {
+  return `${messagePrefix(addresses)} "${OBJECT_NAME.test(pool) ? pool : "unknown"}"`;
 }
 
 /** The condition's message, without the record of a gained address. */

@@ -6,7 +6,7 @@
  * from the difference between the Service's actual and desired status.
  */
 
-import type { Decision, KnownRequest } from "../allocator/allocation.ts";
+import { allAddressesOf, type Decision, type KnownRequest } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import type { DecisionContext } from "../allocator/decide.ts";
 import {
@@ -109,12 +109,12 @@ export function decideService(
     isReplaceable &&
     decision.allocation?.addresses.some((each) => allocator.nodeWith(each) !== undefined) === true;
   // If no pool has a former address, no other Service can take it or free it.
-  const mayReturn = decision.former?.addresses.some(
+  const mayReturn = allAddressesOf(decision.former).some(
     (each) =>
       !includesAddress(decision.allocation?.addresses ?? [], each) &&
       allocator.pools.rangeOf(each) !== undefined,
   );
-  const isWaiting = isUnmet || hasLastResort || mayReturn === true;
+  const isWaiting = isUnmet || hasLastResort || mayReturn;
   const gained = gainedAmong(decision.allocation?.addresses ?? [], inStatus, unchecked);
   return { ...decision, parsed, isWaiting, gained };
 }

@@ -5,31 +5,7 @@
  */
 import { CONDITION, NAMESPACE, type World } from "../../controller/scenarios/world-fake.ts";
 import { ipAddressPools, namespaces, type Service, services } from "../../lib/kube/objects.ts";
-
-/** A pool whose ranges are expanded into a list of all its addresses. */
-interface CheckedPool {
-  readonly name: string;
-  readonly members: readonly string[];
-  readonly autoAssign: boolean;
-  readonly allocation:
-    | {
-        readonly namespaces?: readonly string[];
-        readonly namespaceSelectors?: readonly Selector[];
-        readonly serviceSelectors?: readonly Selector[];
-      }
-    | undefined;
-}
-
-interface Selector {
-  readonly matchLabels: Readonly<Record<string, string>>;
-}
-
-interface PoolSpec {
-  readonly addresses: readonly string[];
-  readonly autoAssign?: boolean;
-  readonly avoidBuggyIPs?: boolean;
-  readonly serviceAllocation?: CheckedPool["allocation"];
-}
+import { type CheckedPool, type PoolSpec, type Selector, toCheckedPool } from "./checked-pool.ts";
 
 /** What a Service requests. */
 interface IpRequest {
@@ -78,12 +54,22 @@ export function findOrderViolations(
 interface Return {
   readonly addresses: readonly string[];
   readonly pool: string;
+  /** What `restrictionsAgainst` said of that pool before the loss, if only its ranges changed. */
+  readonly despite: readonly string[];
   readonly others: readonly Service[];
 }
 
 /** Whether the Service may get back all of these addresses, which it has lost. */
 export function mayReturn(world: World, service: Service, wanted: Return): boolean {
   return new EndStateChecker(world).mayReturn(service, wanted);
+}
+
+/**
+ * Why the pool would give no address to a new Service like this one: it's "closed",
+ * it "selectsNoNamespace", or it "refuses" the Service, which can't even keep an address there.
+ */
+export function restrictionsAgainst(world: World, service: Service, pool: string): string[] {
+  return new EndStateChecker(world).restrictionsAgainst(service, pool);
 }
 
 class EndStateChecker {
@@ -156,11 +142,15 @@ class EndStateChecker {
     );
   }
 
-  mayReturn(service: Service, { addresses, pool: former, others }: Return): boolean {
+  mayReturn(service: Service, { addresses, pool: former, despite, others }: Return): boolean {
     const request = ipRequestOf(service);
     const pool = this.#poolOf(addresses);
     if (typeof request === "string" || pool === undefined) return false;
-    const isOpen = pool.autoAssign || [former, request.pool].includes(pool.name);
+    const isInPool = shownBy(service).some((address) => pool.members.includes(address));
+    const excused = [...(former === pool.name ? despite : []), ...(isInPool ? ["closed"] : [])];
+    const isOpen = this.restrictionsAgainst(service, pool.name).every((each) =>
+      excused.includes(each),
+    );
     const sharers = others.filter((other) => shownBy(other).some((ip) => addresses.includes(ip)));
     return (
       isOpen &&
@@ -168,6 +158,21 @@ class EndStateChecker {
       this.#admits(pool, service, addresses) &&
       sharers.every((other) => mayShare(service, other))
     );
+  }
+
+  restrictionsAgainst(service: Service, name: string): string[] {
+    const request = ipRequestOf(service);
+    const pool = this.#pools.find((each) => each.name === name);
+    if (typeof request === "string" || pool === undefined) return [];
+    if (!this.#admits(pool, service, pool.members)) return ["refuses"];
+    const requested = request.addresses === "unreadable" ? undefined : request.addresses;
+    const isRequested =
+      requested !== undefined &&
+      (request.pool === name || requested.some((address) => pool.members.includes(address)));
+    return [
+      ...(pool.autoAssign || isRequested ? [] : ["closed"]),
+      ...(this.#admits(pool, service, []) ? [] : ["selectsNoNamespace"]),
+    ];
   }
 
   #couldHaveInstead(loser: Service, winner: Service): boolean {
@@ -450,35 +455,6 @@ class EndStateChecker {
         serviceSelectors.some((selector) => matches(selector, metadata.labels ?? {})))
     );
   }
-}
-
-function toCheckedPool(name: string, spec: PoolSpec): CheckedPool {
-  const members = poolMembers(spec.addresses).filter(
-    (address) => spec.avoidBuggyIPs !== true || !/\.(0|255)$/.test(address),
-  );
-  return { name, members, autoAssign: spec.autoAssign ?? true, allocation: spec.serviceAllocation };
-}
-
-/** Expands the entries of a pool's `spec.addresses` into a list of single addresses. */
-export function poolMembers(addresses: readonly string[]): string[] {
-  return addresses.flatMap(expand);
-}
-
-/**
- * Lists the addresses of one entry of a pool. It supports only `A/32`, `A/128`, and ranges whose
- * ends differ in the last part, such as `10.0.0.1-10.0.0.3`.
- */
-function expand(entry: string): string[] {
-  const [first = "", last = first] = entry.replace(/\/(32|128)$/, "").split("-");
-  const separator = first.includes(":") ? ":" : ".";
-  const [start, end] = [first, last].map((address) =>
-    Number(address.slice(address.lastIndexOf(separator) + 1)),
-  );
-  const stem = first.slice(0, first.lastIndexOf(separator) + 1);
-  return Array.from(
-    { length: (end ?? 0) - (start ?? 0) + 1 },
-    (_, index) => `${stem}${(start ?? 0) + index}`,
-  );
 }
 
 function isOurs({ spec }: Service): boolean {

@@ -1,11 +1,13 @@
 /**
  * Follows which addresses Services lose through changes of pools and namespaces, and checks that
- * they get them back. Reads only the objects of the cluster, and uses no code of the controller.
- * Histories must be shorter than the hour after which a replacement is final.
+ * they get them back, but no other address of a pool that keeps them out. Reads only the objects of
+ * the cluster, and uses no code of the controller. Histories must be shorter than the hour after
+ * which a replacement is final.
  */
-import type { World } from "../../controller/scenarios/world-fake.ts";
-import { type Service, services } from "../../lib/kube/objects.ts";
-import { asked, mayReturn, shownBy } from "./end-state-checker.ts";
+import { ANNOTATION, NAMESPACE, type World } from "../../controller/scenarios/world-fake.ts";
+import { ipAddressPools, type Service, services } from "../../lib/kube/objects.ts";
+import { poolMembers } from "./checked-pool.ts";
+import { asked, mayReturn, restrictionsAgainst, shownBy } from "./end-state-checker.ts";
 import type { Step } from "./sequence-steps.ts";
 
 const POOL_STEPS: readonly Step["kind"][] = ["pool", "rename", "split", "dropPool", "relabel"];
@@ -13,6 +15,7 @@ const POOL_STEPS: readonly Step["kind"][] = ["pool", "rename", "split", "dropPoo
 interface Loss {
   readonly addresses: readonly string[];
   readonly pool: string;
+  readonly despite: readonly string[];
   /** The Service's identity, type, families, and request at that time. */
   readonly identity: string;
 }
@@ -33,13 +36,18 @@ export class FormerAddressChecker {
   /** The Services whose former addresses this checker can't tell, until they have none. */
   readonly #unknown = new Set<string>();
   #before: readonly Service[] = [];
+  /** By UID: the restrictions of the Service's pool against it after the last step. */
+  #restrictions = new Map<string | undefined, readonly string[]>();
+  /** Each "UID address pool restriction" despite which a Service has had an address. */
+  readonly #excuses = new Set<string>();
 
   constructor(world: World) {
     this.#world = world;
   }
 
   /**
-   * Returns a text for each Service that lacks former addresses that it could have got back.
+   * Returns a text for each Service that lacks former addresses that it could have got back, or
+   * that has gained an address to which it has no right.
    *
    * @param changes How many objects the step has changed.
    */
@@ -48,8 +56,42 @@ export class FormerAddressChecker {
     const violations = now.flatMap((service) =>
       this.#checkOne(service, { step, changes, all: now }),
     );
+    // Between two changes, a Service can have had the right.
+    const wrongGains = changes === 1 ? now.flatMap((service) => this.#checkGains(service)) : [];
     this.#before = now;
-    return violations;
+    this.#noteRestrictions(now);
+    return [...violations, ...wrongGains];
+  }
+
+  #noteRestrictions(all: readonly Service[]): void {
+    this.#restrictions = new Map();
+    for (const service of all) {
+      const { uid } = service.metadata;
+      const restrictions = restrictionsAgainst(this.#world, service, poolOf(service));
+      this.#restrictions.set(uid, restrictions);
+      for (const address of shownBy(service)) {
+        for (const each of restrictions) {
+          this.#excuses.add([uid, address, poolOf(service), each].join(" "));
+        }
+      }
+    }
+  }
+
+  /** A pool that keeps a Service out serves it only if it's in the pool, or was so despite that. */
+  #checkGains(service: Service): string[] {
+    const { name, uid } = service.metadata;
+    const old = this.#oldOf(service);
+    const had = old === undefined ? [] : shownBy(old);
+    const pool = poolOf(service);
+    const members = membersOf(this.#world, pool);
+    const hasOneOfPool = had.some((address) => members.includes(address));
+    const restrictions = restrictionsAgainst(this.#world, service, pool);
+    const gained = shownBy(service).filter((address) => !had.includes(address));
+    const isExcused = (restriction: string): boolean =>
+      (hasOneOfPool && restriction !== "refuses") ||
+      gained.some((address) => this.#excuses.has([uid, address, pool, restriction].join(" ")));
+    if (gained.length === 0 || restrictions.every(isExcused)) return [];
+    return [`${name} has gained ${gained.join()} of ${pool}: ${restrictions.join()}`];
   }
 
   #checkOne(service: Service, { step, changes, all }: Result): string[] {
@@ -88,8 +130,10 @@ export class FormerAddressChecker {
     }
     // A Service whose request was refused can have moved because the request is met now.
     if (JSON.stringify(old?.status).includes("RequestRefused")) return undefined;
-    const pool = old?.metadata.annotations?.["metallb.io/ip-allocated-from-pool"] ?? "";
-    return { addresses, pool, identity: identityOf(service) };
+    const pool = poolOf(old);
+    const isRevoked = restrictionsAgainst(this.#world, service, pool).includes("refuses");
+    const despite = isRevoked ? [] : (this.#restrictions.get(service.metadata.uid) ?? []);
+    return { addresses, pool, despite, identity: identityOf(service) };
   }
 
   #hasGained(service: Service, { addresses }: Loss): boolean {
@@ -101,6 +145,15 @@ export class FormerAddressChecker {
   #oldOf({ metadata }: Service): Service | undefined {
     return this.#before.find((each) => each.metadata.uid === metadata.uid);
   }
+}
+
+function poolOf(service: Service | undefined): string {
+  return service?.metadata.annotations?.[ANNOTATION] ?? "";
+}
+
+function membersOf({ client }: World, name: string): string[] {
+  const spec = client.peek(ipAddressPools, { namespace: NAMESPACE, name })?.spec;
+  return poolMembers((spec as { addresses: string[] } | undefined)?.addresses ?? []);
 }
 
 /** Whether the Service's condition names former addresses. */

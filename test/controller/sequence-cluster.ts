@@ -17,7 +17,8 @@ import {
 import { RESYNC_MS } from "../../lib/kube/resync.ts";
 import { silentLogger } from "../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../lib/runtime/random-fake.ts";
-import { mayShare, poolMembers } from "./end-state-checker.ts";
+import { poolMembers } from "./checked-pool.ts";
+import { mayShare } from "./end-state-checker.ts";
 import { LAYOUTS, type PoolShape, type Shape, type Step } from "./sequence-steps.ts";
 
 const PREFIX = "metallb.io/";

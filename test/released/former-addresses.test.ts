@@ -3,7 +3,11 @@
 import { expect, test } from "vitest";
 import { sharingConfig } from "../../lib/allocator/allocator-fake.ts";
 import { digestOf } from "../../lib/allocator/former-addresses.ts";
-import { originOf, recordedFormerOf } from "../../lib/assignment/assignment-condition.ts";
+import {
+  originOf,
+  recordedFormerOf,
+  recordedRestrictionsOf,
+} from "../../lib/assignment/assignment-condition.ts";
 import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
@@ -49,4 +53,23 @@ test("reads a former address before the one that a Service keeps", () => {
     pool: "main",
     until: Date.UTC(2026, 0, 1, 1),
   });
+});
+
+test("reads lost replacements, and the restrictions despite which a Service had addresses", () => {
+  const { serviceWithLostReplacement: service } =
+    readSamples<Record<"serviceWithLostReplacement", Service>>("next/objects.yaml");
+  expect(originOf(service)).toBe("kept");
+  expect(recordedFormerOf(service)).toEqual({
+    addresses: [parseIpAddress("192.0.2.10")],
+    pool: "main",
+    until: Date.UTC(2026, 0, 1, 1),
+    replacements: [
+      {
+        addresses: [parseIpAddress("198.51.100.1")],
+        pool: "second",
+        despite: ["namespaceSelectors"],
+      },
+    ],
+  });
+  expect(recordedRestrictionsOf(service, [parseIpAddress("203.0.113.1")])).toEqual(["autoAssign"]);
 });
