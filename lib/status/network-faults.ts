@@ -106,3 +106,12 @@ export function describePoolWarning({ reason, address }: PoolWarning, node: stri
 export function warningOf({ reason, message, nextStep }: Fault): EventBody {
   return { type: "Warning", reason, message: `${message} ${nextStep}` };
 }
+
+/** Describes nodes whose kube-proxy says that it can't write its rules. */
+export function describeKubeProxyFailure(nodes: readonly string[]): Fault {
+  return {
+    reason: "KubeProxyFails",
+    message: `kube-proxy on ${listOf(nodes, MAX_NAMES)} can't write its rules.`,
+    nextStep: "Read the log of kube-proxy there, and correct the error that it repeats.",
+  };
+}

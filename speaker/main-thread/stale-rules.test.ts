@@ -1,34 +1,46 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { FakeClock, settle } from "../../lib/runtime/clock-fake.ts";
 import type { ToPacketThread } from "../both-threads/thread-protocol.ts";
 import type { StaleRulesEvidence } from "../election/vip/readiness.ts";
+import type { KubeProxyAnswer } from "../linux/probes/kube-proxy-probe.ts";
 import { StaleRulesDetector } from "./stale-rules.ts";
+
+const HEALTHY: KubeProxyAnswer = { kind: "healthy" };
+const REFUSED: KubeProxyAnswer = { kind: "refused" };
+const SILENT: KubeProxyAnswer = { kind: "silent" };
+const FAILING: KubeProxyAnswer = { kind: "failing", families: ["IPv4"] };
+const INFO = { isSynced: true, hasQuorum: true, isStopping: false, interfaces: [], macs: [] };
 
 interface Speaker {
   readonly clock: FakeClock;
   /** What the speaker finds on its node. */
-  readonly node: { isRunning: boolean | undefined; isSynced: boolean };
+  readonly node: { answer: KubeProxyAnswer; hasRules: boolean; isSynced: boolean };
   readonly rules: StaleRulesDetector;
   readonly sent: readonly ToPacketThread[];
   /** Whether this node's rules count as stale after kube-proxy was in this state for 10 s. */
-  readonly isStaleAfter: (isRunning: boolean | undefined) => Promise<boolean>;
+  readonly isStaleAfter: (answer: KubeProxyAnswer) => Promise<boolean>;
 }
 
-/** Starts a detector on the node named "own", on which kube-proxy runs or doesn't. */
-function start(isRunning = true): Speaker {
+/** Starts a detector on the node named "own", whose kube-proxy gives this answer. */
+function start(answer = HEALTHY): Speaker {
   const clock = new FakeClock();
-  const node: Speaker["node"] = { isRunning, isSynced: true };
+  const node: Speaker["node"] = { answer, hasRules: true, isSynced: true };
   const sent: ToPacketThread[] = [];
   const rules = new StaleRulesDetector({
     node: "own",
     clock,
-    isKubeProxyRunning: async () => node.isRunning,
+    askKubeProxy: async () => node.answer,
+    forwarding: {
+      apiService: { address: "10.96.0.1", port: 443 },
+      hasKubeProxy: () => node.hasRules,
+    },
     isSynced: () => node.isSynced,
     send: (message) => sent.push(message),
   });
   rules.start();
-  const isStaleAfter = async (state: boolean | undefined): Promise<boolean> => {
-    node.isRunning = state;
+  const isStaleAfter = async (state: KubeProxyAnswer): Promise<boolean> => {
+    await settle();
+    node.answer = state;
     await clock.advance(10_000);
     return rules.isStale("own");
   };
@@ -37,29 +49,29 @@ function start(isRunning = true): Speaker {
 
 test("the evidence ends when kube-proxy runs again, and the election is told", async () => {
   const { sent, isStaleAfter } = start();
-  expect(await isStaleAfter(false)).toBe(true);
-  expect(await isStaleAfter(true)).toBe(false);
-  expect(sent).toEqual([true, false].map((isLost) => ({ kind: "kubeProxy", isLost })));
+  expect(await isStaleAfter(REFUSED)).toBe(true);
+  expect(await isStaleAfter(HEALTHY)).toBe(false);
+  expect(sent).toMatchObject([false, true, false].map((isLost) => ({ kind: "kubeProxy", isLost })));
 });
 
 test("a probe that can't tell neither starts nor ends the evidence", async () => {
   const { isStaleAfter } = start();
-  expect(await isStaleAfter(undefined)).toBe(false);
-  expect(await isStaleAfter(false)).toBe(true);
-  expect(await isStaleAfter(undefined)).toBe(true);
+  expect(await isStaleAfter(SILENT)).toBe(false);
+  expect(await isStaleAfter(REFUSED)).toBe(true);
+  expect(await isStaleAfter(SILENT)).toBe(true);
 });
 
 test("a kube-proxy that has never been seen is no evidence", async () => {
-  const { sent, isStaleAfter } = start(false);
-  expect(await isStaleAfter(false)).toBe(false);
+  const { sent, isStaleAfter } = start(REFUSED);
+  expect(await isStaleAfter(REFUSED)).toBe(false);
   expect(sent).toEqual([]);
 });
 
 test("on a NotReady Node, the evidence ends a second after kube-proxy is back", async () => {
   const { clock, node, rules, isStaleAfter } = start();
   rules.setNotReady(true);
-  expect(await isStaleAfter(false)).toBe(true);
-  node.isRunning = true;
+  expect(await isStaleAfter(REFUSED)).toBe(true);
+  node.answer = HEALTHY;
   await clock.advance(1_000);
   expect(rules.isStale("own")).toBe(false);
 });
@@ -78,10 +90,52 @@ test.each<[string, StaleRulesEvidence]>([
 ])("the evidence against another node ends when it has %s again", (_, lost) => {
   const { rules } = start();
   const publish = (evidence: StaleRulesEvidence): boolean[] => {
-    const info = { hasQuorum: true, isStopping: false, interfaces: [], macs: [], ...evidence };
+    const info = { ...INFO, ...evidence };
     rules.onThreadMessage({ kind: "memberInfo", node: "other", info });
     return ["other", "third", "own"].map((node) => rules.isStale(node));
   };
   expect(publish(lost)).toEqual([true, false, false]);
   expect(publish({ isSynced: true, hasLostKubeProxy: false })).toEqual([false, false, false]);
+});
+
+test.each<[string, KubeProxyAnswer, boolean, string]>([
+  ["is healthy, and has rules", HEALTHY, true, "works"],
+  ["is healthy without rules", HEALTHY, false, "unknown"],
+  ["fails in the first family", FAILING, true, "fails"],
+  ["fails in the second family", { kind: "failing", families: ["IPv6"] }, true, "unknown"],
+  ["is silent", SILENT, true, "unknown"],
+  ["is absent", REFUSED, true, "unknown"],
+])("the state of a kube-proxy that %s", async (_, answer, hasRules, state) => {
+  const { node, rules, clock } = start(answer);
+  node.hasRules = hasRules;
+  await clock.advance(10_000);
+  expect(rules.stateOf("own")).toBe(state);
+});
+
+test.each([SILENT, REFUSED, HEALTHY])(
+  "a failure outlasts $kind without rules, but not for good",
+  async (answer) => {
+    const { node, rules, clock } = start(FAILING);
+    await settle();
+    Object.assign(node, { answer, hasRules: false });
+    await clock.advance(300_000);
+    expect(rules.stateOf("own")).toBe("fails");
+    await clock.advance(100_000);
+    expect(rules.stateOf("own")).toBe("unknown");
+  },
+);
+
+test("when another node fails, this one notices its own changes within a second", async () => {
+  const { node, rules, clock } = start();
+  await settle();
+  rules.onThreadMessage({ kind: "memberInfo", node: "b", info: { ...INFO, kubeProxy: "fails" } });
+  for (const [answer, state] of [
+    [FAILING, "fails"],
+    [HEALTHY, "works"],
+  ] as const) {
+    await clock.advance(12_000);
+    node.answer = answer;
+    await clock.advance(1_000);
+    expect(rules.stateOf("own")).toBe(state);
+  }
 });

@@ -12,14 +12,18 @@ import {
   OVERWRITE_FAULTS,
   CONTROLLER_STATE,
 } from "../../../lib/status/contested-services.ts";
-import { describeUnreachable, UPDATE_PLUGIN } from "../../../lib/status/network-faults.ts";
+import {
+  describeKubeProxyFailure,
+  describeUnreachable,
+  UPDATE_PLUGIN,
+} from "../../../lib/status/network-faults.ts";
 import { describeNftablesProblem } from "../../../lib/status/nftables-problems.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /**
- * Reports speakers that can't reach other speakers or have a problem with their nftables rules, and
- * Services that another program has recently overwritten.
+ * Reports speakers that can't reach other speakers or have a problem with their nftables rules or
+ * their kube-proxy, and Services that another program has recently overwritten.
  */
 export function networkProblems(view: ClusterView): Problem[] {
   return [...reportedBySpeakers(view), ...overwrittenServices(view)];
@@ -36,6 +40,7 @@ function reportedBySpeakers({ cluster: { reports } }: ClusterView): Problem[] {
   return worstFirst.flatMap(([name, status]) => {
     const { unreachableNodes: others = [], hasOtherKey = false, firewallProblems = [] } = status;
     const faults = firewallProblems.map((problem) => describeNftablesProblem(name, problem));
+    if (status.kubeProxyFails === true) faults.unshift(describeKubeProxyFailure([name]));
     if (others.length > 0) faults.unshift(describeUnreachable(name, others, hasOtherKey));
     const subject = { kind: "Node", name };
     return faults.map((fault): Problem => ({ severity: "warning", subject, ...fault }));

@@ -14,6 +14,7 @@ import { pinsOfGroup } from "./pins.ts";
 /** Why a node wouldn't get a group of VIPs, or wouldn't keep it. */
 export type Obstacle =
   | { readonly kind: "ineligible" | "down" | "notReady" | "noSpeaker" | "noInterface" }
+  | { readonly kind: "kubeProxyFails" }
   | ({ readonly kind: "outranked" } & Preemption);
 
 /** Returns a function that finds the obstacle of a node, or undefined if it has none. */
@@ -29,6 +30,7 @@ export function obstaclesFor(
     if (downNodes.has(node)) return { kind: "down" };
     if (cluster.parts.notReady.has(node)) return { kind: "notReady" };
     if (!cluster.parts.speakers.ready.has(node)) return { kind: "noSpeaker" };
+    if (cluster.reports.failingKubeProxies.has(node)) return { kind: "kubeProxyFails" };
     if (!contenders.has(node)) return { kind: "noInterface" };
     const preemption = prediction.preemptionOf(node);
     return preemption && { kind: "outranked", ...preemption };
@@ -55,6 +57,8 @@ export function describeObstacle(
         `${cannotTake} NotReady. Choose another node, ` +
         `or check it with '${shell`kubectl describe node ${node}`}'.`
       );
+    case "kubeProxyFails":
+      return `${cannot("its kube-proxy can't write its rules")} Choose another node.`;
     case "noSpeaker":
       return cannot("no speaker is ready there");
     case "noInterface":

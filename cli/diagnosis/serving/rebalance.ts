@@ -142,16 +142,16 @@ function isRestarting(leader: string, { cluster: { parts } }: ClusterView): bool
 }
 
 /**
- * The nodes to which addresses may move: those that are Ready, have a ready speaker, and aren't
- * cordoned. A cordoned node may be about to stop.
+ * The nodes to which addresses may move: those that are Ready, have a ready speaker and no failing
+ * kube-proxy, and aren't cordoned. A cordoned node may be about to stop.
  */
-function targetsOf({ snapshot, cluster: { parts } }: ClusterView): Set<string> {
+function targetsOf({ snapshot, cluster: { parts, reports } }: ClusterView): Set<string> {
   return new Set(
     snapshot.nodes
       .filter(({ spec }) => spec?.unschedulable !== true)
       .map(({ metadata }) => metadata.name)
       .filter((node) => parts.speakers.ready.has(node) && !parts.notReady.has(node)),
-  );
+  ).difference(reports.failingKubeProxies);
 }
 
 /** The targets that are candidates for the group, apart from its leader. */

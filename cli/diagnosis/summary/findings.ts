@@ -24,6 +24,7 @@ const CAUSES: ReadonlyMap<string, readonly string[]> = new Map([
   ["NoSpeaker", ["SpeakersForbidden", "ImageMissing", "NoSpeaker"]],
   ["NotAssignedYet", ["MetalLBRuns", "NoController"]],
   ["NoPools", ["NoPools"]],
+  ["StaleRules", ["KubeProxyFails"]],
   ["StatusContested", ["ServiceLBRuns"]],
   ["UnexpectedARPReply", ["KubeProxyWithoutStrictArp"]],
 ]);

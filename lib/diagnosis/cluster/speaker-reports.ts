@@ -18,6 +18,8 @@ export interface SpeakerReports {
   readonly withoutInterface: ReadonlyMap<string, string>;
   /** Everything that the speaker of a node reports, sorted by node. */
   readonly byNode: ReadonlyMap<string, SpeakerStatus>;
+  /** The nodes whose kube-proxy says that it can't write its rules. */
+  readonly failingKubeProxies: ReadonlySet<string>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
   /**
    * The VIPs whose older connections still run through their former leader (connection draining),
@@ -53,6 +55,9 @@ export function speakerReportsOf(
       ),
     ),
     byNode: new Map(statuses.map((status) => [status.node, status])),
+    failingKubeProxies: new Set(
+      statuses.filter(({ kubeProxyFails }) => kubeProxyFails === true).map(({ node }) => node),
+    ),
     poolWarnings: statuses.flatMap(({ node, poolWarnings = [] }) =>
       poolWarnings.map((warning) => ({ ...warning, node })),
     ),

@@ -18,6 +18,7 @@ export class OwnClaims {
     isSynced: false,
     hasQuorum: false,
     isStopping: false,
+    kubeProxy: "unknown",
     interfaces: [],
     macs: [],
   };
@@ -74,6 +75,11 @@ export class OwnClaims {
     this.#info = info;
     this.#hasNewInfo = true;
     return true;
+  }
+
+  /** Makes the next update contain this node's info, although it hasn't changed. */
+  repeatInfo(): void {
+    this.#hasNewInfo = true;
   }
 
   /**

@@ -27,7 +27,6 @@ import { isRunning } from "../membership/membership.ts";
 import type { MemberInfo } from "../messages/message.ts";
 import { hasAddress, interfacesAs, isInSubnet } from "./interfaces.ts";
 import type { Role } from "./preempt-delay.ts";
-import { hasStaleRules } from "./readiness.ts";
 import type { VipContext } from "./vip-context.ts";
 import type { RankOrder, Vip } from "./vip-table.ts";
 
@@ -95,7 +94,8 @@ export class VipCandidates {
     const isStarting = isInitial && member?.isDown === false && this.#isYetToPublish(node);
     if (self === undefined || !(isStarting || isRunning(member))) return false;
     // The interfaces of a starting speaker aren't known yet. They are probably like this node's.
-    const other = this.#priorityInVacancy(node, isStarting ? own.info : this.#infoOf(node));
+    const info = isStarting ? { ...own.info, kubeProxy: undefined } : this.#infoOf(node);
+    const other = this.#priorityInVacancy(node, info);
     return other !== undefined && this.#compare(other, self) < 0;
   }
 
@@ -223,8 +223,9 @@ export class VipCandidates {
     // But nothing is worth a move to a node that has no link to the VIP's subnet either.
     if (hasLostLink && priority.interfaceScore < INTERFACE_SCORES.inSubnet) return undefined;
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
-    // advantage for a node whose own rules are stale too.
-    const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));
+    // advantage for a node whose own rules are no better.
+    const isBetter = this.#context.readiness.hasBetterRules(node, info, this.#infoOf(leader.node));
+    const isReady = priority.isReady && (leader.isReady || isBetter);
     const competing = { ...priority, isReady };
     // Against a node that may fail to forward too, the leader counts as Ready. Otherwise, a
     // preference would move the VIP from one broken node to another.

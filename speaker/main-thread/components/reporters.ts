@@ -20,6 +20,10 @@ import { SpeakerStatusWriter } from "../status/writers/speaker-status.ts";
 import { StatusObjects } from "../status/writers/status-objects.ts";
 import type { Context } from "./context.ts";
 
+const KUBE_PROXY_FAILS =
+  "kube-proxy on this node says that it can't write its rules, so this node leaves its traffic " +
+  "to nodes that work, if there are any. Read the log of kube-proxy";
+
 /** The components that write status objects and Kubernetes events. */
 export interface Reporters {
   readonly configurationState: ConfigurationStateWriter;
@@ -50,6 +54,11 @@ export function createReporters(context: Context): Reporters {
     onStored: (stored) => announced.restoreHistory(stored),
   });
   reports.update({ settings: settingsOf(context.options) });
+  context.staleRules.listen((state) => {
+    const fails = state === "fails";
+    reports.update({ kubeProxyFails: fails || undefined });
+    if (fails) log.warn("kubeProxyFails", { msg: KUBE_PROXY_FAILS });
+  });
   const leaderStatuses: LeaderStatuses = new LeaderStatuses(node, statuses, clock, (key) =>
     serviceEvents.nodeAssigned(key, "layer2", () => leaderStatuses.leads(key)),
   );

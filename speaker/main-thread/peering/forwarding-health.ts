@@ -1,10 +1,11 @@
 /**
  * Decides whether this node probably can't forward traffic. It then sends all its BGP routes as
- * backup routes, which routers use only if no other node has a better one. There are two reasons:
+ * backup routes, which routers use only if no other node has a better one. The reasons are:
  *
  * - `Booting`: the node has just booted, and kube-proxy has no rules yet.
  * - `NotReady`: the Node is NotReady, it has lost kube-proxy or the API server so that its rules go
  *   stale, and another node can take the traffic.
+ * - `KubeProxyFails`: kube-proxy says that it can't write its rules, and another node's works.
  *
  * A wrong decision withholds no route, but each change makes routers rehash connections. That's why
  * NotReady alone isn't enough, just as in layer 2 mode.
@@ -16,8 +17,9 @@ import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { BackupReason } from "../../../lib/status/speaker-status.ts";
 import type { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
+import type { KubeProxyState } from "../../election/messages/message.ts";
 import { READINESS_DELAY_MS } from "../../election/timing.ts";
-import { type Instant, isDue, LONG_AGO } from "../../state-machine/machine.ts";
+import { type Instant, isDue, isWithin, LONG_AGO } from "../../state-machine/machine.ts";
 
 /**
  * A speaker that starts within this time after the kernel is part of the node's boot. With less, a
@@ -31,15 +33,24 @@ const BOOT_MS = 300_000;
  */
 const KUBE_PROXY_WITHIN_MS = 30_000;
 /**
- * Time between two checks, while this node boots, is NotReady, or sends backup routes. The routes
- * follow a change of kube-proxy's health up to this much later.
+ * Time between two checks, while this node boots, is NotReady, has a failing kube-proxy, or sends
+ * backup routes. The routes follow a change of kube-proxy's health up to this much later.
  */
 const CHECK_MS = 500;
+/**
+ * A failure of kube-proxy that a speaker finds within this time after its start is probably old,
+ * and counts at once. Otherwise, each restart would draw traffic to the broken node for a while.
+ * The time must suffice to hear the other speakers.
+ */
+const START_MS = 3_000;
 
 const MESSAGES = {
   NotReady:
     "This node sends backup routes, because it's NotReady, and has lost kube-proxy or the " +
     "API server. Check its kubelet and kube-proxy",
+  KubeProxyFails:
+    "This node sends backup routes, because its kube-proxy can't write its rules. " +
+    "Read the log of kube-proxy",
   Booting:
     "This node has booted, and sends backup routes until kube-proxy has rules, " +
     `for at most ${KUBE_PROXY_WITHIN_MS / 1000} s`,
@@ -57,8 +68,14 @@ export interface ForwardingHealthOptions {
   readonly uptimeMs: number;
   /** Whether a node is configured to advertise routes. */
   readonly advertises: (node: string) => boolean;
-  /** Whether a node's speaker, which can be this one, has lost kube-proxy or the API server. */
-  readonly hasStaleRules: (node: string) => boolean;
+  /** What is known about kube-proxy on each node, also on this one. */
+  readonly rules: {
+    /** Whether the node's speaker has lost kube-proxy or the API server. */
+    isStale(node: string): boolean;
+    stateOf(node: string): KubeProxyState;
+    /** Calls the listener whenever this node's state has changed. */
+    listen(listener: (state: KubeProxyState) => void): void;
+  };
   /** Called when `reason` has changed. */
   readonly onChange: () => void;
 }
@@ -67,9 +84,10 @@ export interface ForwardingHealthOptions {
 export class ForwardingHealth {
   readonly #options: ForwardingHealthOptions;
   #bootEndsAt: Instant = LONG_AGO;
-  /** The result of `#isUnhealthyNow`, debounced by `READINESS_DELAY_MS`. */
-  #isUnhealthy = false;
-  /** When `#isUnhealthy` changes. Undefined while it agrees with `#isUnhealthyNow`. */
+  #startedAt: Instant | undefined;
+  /** The result of `#faultNow`, debounced by `READINESS_DELAY_MS`. */
+  #fault: BackupReason | undefined;
+  /** When `#fault` begins or ends. Undefined while it agrees with `#faultNow`. */
   #changesAt: Instant | undefined;
   #reason: BackupReason | undefined;
   #isRunning = false;
@@ -77,6 +95,9 @@ export class ForwardingHealth {
 
   constructor(options: ForwardingHealthOptions) {
     this.#options = options;
+    options.rules.listen(() => {
+      if (this.#isRunning) this.#check();
+    });
   }
 
   /** Why this node sends backup routes. Undefined while it sends its usual routes. */
@@ -88,6 +109,7 @@ export class ForwardingHealth {
   start(): void {
     const { clock, uptimeMs } = this.#options;
     if (uptimeMs < BOOT_MS) this.#bootEndsAt = clock.now() + KUBE_PROXY_WITHIN_MS;
+    this.#startedAt = clock.now();
     this.#isRunning = true;
     this.#check();
   }
@@ -106,14 +128,11 @@ export class ForwardingHealth {
     const { node, clock, log, forwarding, advertises, onChange } = this.#options;
     const now = clock.now();
     if (now < this.#bootEndsAt && forwarding.hasKubeProxy()) this.#bootEndsAt = now;
-    this.#debounce(this.#isUnhealthyNow(), now);
-
-    let reason: BackupReason | undefined;
-    if (now < this.#bootEndsAt) reason = "Booting";
-    else if (this.#isUnhealthy) reason = "NotReady";
+    this.#debounce(this.#faultNow(), now);
+    const reason = now < this.#bootEndsAt ? "Booting" : this.#fault;
 
     this.#timer?.cancel();
-    const mayChange = reason !== undefined || this.#isNotReady;
+    const mayChange = reason !== undefined || this.#isNotReady || this.#fails;
     if (mayChange) this.#timer = clock.after(CHECK_MS, () => this.#check());
 
     if (reason === this.#reason) return;
@@ -124,26 +143,39 @@ export class ForwardingHealth {
   }
 
   /**
-   * Updates `#isUnhealthy` once a change has lasted for `READINESS_DELAY_MS`, in both directions.
+   * Updates `#fault` once a change has lasted for `READINESS_DELAY_MS`, in both directions.
    * So a Node that flaps changes no route, and after an outage of the control plane, the first Node
    * that recovers doesn't get all traffic.
    */
-  #debounce(isUnhealthyNow: boolean, now: Instant): void {
-    if (isDue(this.#changesAt, now)) this.#isUnhealthy = isUnhealthyNow;
-    if (isUnhealthyNow === this.#isUnhealthy) this.#changesAt = undefined;
-    else this.#changesAt ??= now + READINESS_DELAY_MS;
+  #debounce(faultNow: BackupReason | undefined, now: Instant): void {
+    const isOld = faultNow === "KubeProxyFails" && isWithin(START_MS, this.#startedAt, now);
+    const agrees = (faultNow === undefined) === (this.#fault === undefined);
+    if (agrees || isOld || isDue(this.#changesAt, now)) {
+      this.#fault = faultNow;
+      this.#changesAt = undefined;
+    } else {
+      this.#changesAt ??= now + READINESS_DELAY_MS;
+    }
   }
 
-  #isUnhealthyNow(): boolean {
-    const { node, nodes, advertises, hasStaleRules } = this.#options;
+  #faultNow(): BackupReason | undefined {
+    const { node, nodes, advertises, rules } = this.#options;
+    const fails = this.#fails;
+    if (!fails && !(this.#isNotReady && rules.isStale(node))) return undefined;
     const canTakeOver = (other: CachedNode): boolean => {
       const { name } = other.metadata;
-      return !isNotReady(other) && !hasStaleRules(name) && advertises(name);
+      // A kube-proxy that fails still has its old rules, which are better than none.
+      const isBetter = fails ? rules.stateOf(name) === "works" : rules.stateOf(name) !== "fails";
+      return isBetter && !isNotReady(other) && !rules.isStale(name) && advertises(name);
     };
-    if (!this.#isNotReady || !hasStaleRules(node)) return false;
-    // Stay unhealthy even if the other nodes fail later. They then send backup routes too, and
-    // returning to the usual routes would only cause another rehash.
-    return this.#isUnhealthy || nodes.list().some(canTakeOver);
+    // Stay unhealthy even if the other nodes fail later. Returning to the usual routes would only
+    // cause another rehash.
+    if (this.#fault === undefined && !nodes.list().some(canTakeOver)) return undefined;
+    return fails ? "KubeProxyFails" : "NotReady";
+  }
+
+  get #fails(): boolean {
+    return this.#options.rules.stateOf(this.#options.node) === "fails";
   }
 
   get #isNotReady(): boolean {

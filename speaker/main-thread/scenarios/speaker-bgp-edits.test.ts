@@ -274,7 +274,7 @@ test.each([
     api.put(bgpAdvertisements, { metadata: { name: "all", namespace }, spec });
   }
   await cluster.start("node3");
-  cluster.withoutKubeProxy.add("node3");
+  cluster.kubeProxies.set("node3", { kind: "refused" });
   await clock.advance(40_000);
   const lines = cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
   expect(lines.map(({ fields }) => fields?.["reason"])).toEqual(reasons);
@@ -292,14 +292,16 @@ test("a NotReady node without kube-proxy sends backup routes if another can forw
   expect(await reportedLater()).toEqual([]);
 
   await edit({ nodeSelectors: [{ matchLabels: labels }] });
-  cluster.withoutKubeProxy.add("node1");
+  cluster.kubeProxies.set("node1", { kind: "refused" });
   expect(await reportedLater()).toEqual([]);
-  expect(cluster.threads.get("node1")?.told).toContainEqual({ kind: "kubeProxy", isLost: true });
+  expect(cluster.threads.get("node1")?.told).toContainEqual(
+    expect.objectContaining({ kind: "kubeProxy", isLost: true }),
+  );
 
   await edit({});
   expect(await reportedLater()).toEqual(["NotReady"]);
 
-  cluster.withoutKubeProxy.clear();
+  cluster.kubeProxies.clear();
   await cluster.clock.advance(20_000);
   const lines = cluster.logged.filter(({ event }) => event === "bgpBackupRoutes");
   expect(lines.map(({ fields }) => fields?.["reason"])).toEqual(["NotReady", "Fit"]);
@@ -307,7 +309,7 @@ test("a NotReady node without kube-proxy sends backup routes if another can forw
 
 test("a NotReady node that never had kube-proxy keeps its routes", async () => {
   const status = { conditions: [{ type: "Ready", status: "Unknown" }] };
-  cluster.withoutKubeProxy.add("node3");
+  cluster.kubeProxies.set("node3", { kind: "refused" });
   cluster.api.put(nodes, { metadata: { name: "node3" }, status });
   await cluster.start("node3");
   await cluster.clock.advance(30_000);
