@@ -145,6 +145,13 @@ export class VipCandidates {
     return self !== undefined && (leader === undefined || compareSuitability(self, leader) < 0);
   }
 
+  /** Whether this node is less suitable than `leader`, which may keep the VIP. */
+  isLessSuitableThan(leader: string): boolean {
+    const self = this.#priorityOf(this.#node, "successor");
+    const other = this.#priorityOf(leader, "leader");
+    return self !== undefined && other !== undefined && compareSuitability(self, other) > 0;
+  }
+
   get #rankOrder(): RankOrder {
     return this.#vip.orderAmong(this.#context.membership.nodes);
   }
