@@ -311,7 +311,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "an external IP stays in use while one of two Services has it": {
     given: [uses("10.0.0.1"), service("b", { spec: { externalIPs: ["10.0.0.1"] } })],
     when: [drop("b"), service("a")],
-    soon: { a: "10.0.0.2" },
+    soon: { a: "10.0.0.3" },
   },
   "an address stays requested while one of two Services waits for it": {
     given: ["b", "c"].map((name) =>

@@ -90,7 +90,7 @@ test("a deleted Service that an etcd restore brings back keeps its address", asy
   await world.lead();
   const backup = world.get("old");
   world.drop("old");
-  world.service("lost");
+  world.service("lost", { annotations: { "metallb.io/loadBalancerIPs": "10.0.0.1" } });
   await world.settle();
   expect(world.ip("lost")).toBe("10.0.0.1");
 

@@ -11,9 +11,11 @@ import {
   findOrderViolations,
 } from "../../test/controller/end-state-checker.ts";
 import { FormerAddressChecker } from "../../test/controller/former-address-checker.ts";
+import { RecreationChecker } from "../../test/controller/recreation-checker.ts";
 import { SequenceCluster } from "../../test/controller/sequence-cluster.ts";
 import {
   mistakeHistory,
+  recreationHistory,
   stepWithoutFaults,
   type Step,
 } from "../../test/controller/sequence-steps.ts";
@@ -45,7 +47,9 @@ function viewOf({ metadata, status }: Service): View {
     shown,
     reason: `${condition?.reason}: ${condition?.message}`,
     isProblem: condition !== undefined && condition.reason !== "Assigned",
-    former: /The Service had (.+?) from/.exec(condition?.message ?? "")?.[1]?.split(" and ") ?? [],
+    former: [
+      ...(condition?.message ?? "").matchAll(/(?:The Service|It later) had (.+?) from/g),
+    ].flatMap(([, list = ""]) => list.split(" and ")),
   };
 }
 
@@ -127,11 +131,12 @@ function returned(before: ReadonlyMap<string, View>, now: ReadonlyMap<string, Vi
   });
 }
 
-/** Checks each step. Returns how often a Service has got its former addresses back. */
-async function follow(steps: readonly Step[]): Promise<number> {
+/** Checks each step. Returns how often a Service has got back what it had lost, or left. */
+async function follow(steps: readonly Step[]): Promise<{ lost: number; left: number }> {
   const fixture = await SequenceCluster.begin();
   const recorder = new PatchRecorder(fixture);
   const formerAddresses = new FormerAddressChecker(fixture.world);
+  const recreations = new RecreationChecker(fixture.world);
   for (const [index, each] of steps.entries()) {
     const views = recorder.refresh();
     const before = new Map([...views].map(([name, { shown }]) => [name, shown]));
@@ -149,6 +154,8 @@ async function follow(steps: readonly Step[]): Promise<number> {
     expect(findViolations(fixture.world), at).toStrictEqual([]);
     expect(recorder.duplicates, at).toStrictEqual([]);
     expect(formerAddresses.check(each, changes), at).toStrictEqual([]);
+    if (!("name" in each) && each.kind !== "restart") recreations.reset();
+    expect(recreations.check(), at).toStrictEqual([]);
     for (const name of returned(views, recorder.refresh())) before.delete(name);
     expect(movedWithoutCause(fixture, before, kept), at).toStrictEqual([]);
     expect(
@@ -168,16 +175,27 @@ async function follow(steps: readonly Step[]): Promise<number> {
     const busy = [...recorder.patched].filter(([, patches]) => patches > maxPatches);
     expect(busy, `patches, ${at}`).toStrictEqual([]);
   }
-  return formerAddresses.returns;
+  return { lost: formerAddresses.returns, left: recreations.returns };
 }
 
 test("Services get their IPs back after any mistakes in pools, and across restarts", async () => {
   let returns = 0;
   await fc.assert(
     fc.asyncProperty(mistakeHistory(stepWithoutFaults), async (steps) => {
-      returns += await follow(steps);
+      returns += (await follow(steps)).lost;
     }),
     histories(30),
+  );
+  expect(returns).toBeGreaterThan(0);
+});
+
+test("recreated Services get their IPs back, gain no right, and keep nobody waiting", async () => {
+  let returns = 0;
+  await fc.assert(
+    fc.asyncProperty(recreationHistory(stepWithoutFaults), async (steps) => {
+      returns += (await follow(steps)).left;
+    }),
+    histories(25),
   );
   expect(returns).toBeGreaterThan(0);
 });

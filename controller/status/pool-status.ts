@@ -1,10 +1,16 @@
-/** The status of an IPAddressPool: four counters and the condition `Valid`. Pure. */
+/**
+ * The status of an IPAddressPool: four counters, the condition `Valid`, and the IPs that deleted
+ * Services had. Pure.
+ */
 
 import type { Allocator } from "../../lib/allocator/allocator.ts";
+import type { LeftAllocation } from "../../lib/allocator/remembered-addresses.ts";
 import { clipMessage, type NewCondition, withCondition } from "../../lib/assignment/conditions.ts";
+import { rememberedEntry, rememberedIn } from "../../lib/assignment/remembered-status.ts";
 import { VALID } from "../../lib/config/check-each.ts";
 import type { FieldError, Pool } from "../../lib/config/config.ts";
 import type { Condition, CustomResource } from "../../lib/kube/objects.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 
 /** What the status of a pool is computed from. */
@@ -49,11 +55,31 @@ export function poolStatusPatch(
   );
   const before: Condition[] = Array.isArray(current["conditions"]) ? current["conditions"] : [];
   const conditions = withCondition(before, conditionFor(object, view), now);
-  if (sameCounters && conditions === before) return undefined;
+  const wallMs = Date.parse(now);
+  const remembered = rememberedOf(name, view.allocator, wallMs).map(rememberedEntry);
+  const stored = rememberedIn([object], wallMs).map(rememberedEntry);
+  // A record that has ended causes no write. The next write drops it.
+  const hasAllRecords = textsOf(remembered).isSubsetOf(textsOf(stored));
+  if (sameCounters && conditions === before && hasAllRecords) return undefined;
   const numbers = Object.fromEntries(
     Object.entries(counters).map(([field, value]) => [field, exactInteger(value)]),
   );
-  return { status: { ...numbers, conditions } };
+  const rememberedAddresses = remembered.length === 0 ? null : remembered;
+  return { status: { ...numbers, conditions, rememberedAddresses } };
+}
+
+/** The current records of deleted Services, each with only its addresses of this pool. */
+function rememberedOf(pool: string, allocator: Allocator, wallMs: number): LeftAllocation[] {
+  const isInPool = (address: IpAddress): boolean =>
+    allocator.pools.rangeOf(address)?.pool.name === pool;
+  return allocator.remembered
+    .list()
+    .map((record) => ({ ...record, addresses: record.addresses.filter(isInPool) }))
+    .filter(({ addresses, until }) => addresses.length > 0 && until > wallMs);
+}
+
+function textsOf(entries: readonly object[]): Set<string> {
+  return new Set(entries.map((entry) => JSON.stringify(entry)));
 }
 
 function conditionFor(object: CustomResource, view: PoolView): NewCondition {

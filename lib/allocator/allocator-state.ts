@@ -7,6 +7,7 @@ import type { Allocation, FormerAddresses } from "./allocation.ts";
 import { AvoidedAddresses } from "./avoided.ts";
 import type { PoolRange } from "./pool-range.ts";
 import { PoolSet } from "./pool-set.ts";
+import { RememberedAddresses } from "./remembered-addresses.ts";
 
 /**
  * The pools, the allocations, and all other known uses of addresses. Only `Allocator` changes this
@@ -33,6 +34,9 @@ export class AllocatorState {
    */
   readonly newlyAssigned = new Map<string, readonly IpAddress[]>();
   readonly avoided = new AvoidedAddresses();
+  readonly remembered = new RememberedAddresses((address) =>
+    this.pools.rangeOf(address)?.reconsider(address.value),
+  );
 
   constructor(onChange: (address: IpAddress) => void) {
     this.usage = new AddressUsage(onChange);
@@ -69,29 +73,38 @@ export class AllocatorState {
 
   /**
    * The lowest address that no other Service uses or wants, from the first range that has one. If
-   * there is none, the result is an address that another Service only requests, then one that a
-   * Service is to get back, and as a last resort one in `usedElsewhere`. An address with an ARP or
-   * NDP conflict is never returned.
+   * there is none, the result is the address that another Service has left first, then one that
+   * another Service only requests, then one that a Service is to get back, and as a last resort one
+   * in `usedElsewhere`. An address with an ARP or NDP conflict is never returned.
    */
   firstFree(ranges: readonly PoolRange[], service: string): IpAddress | undefined {
     // Otherwise, each Service that waits for a full pool would search the addresses of all others.
     if (ranges.every(({ inUse, usable }) => inUse === usable)) return undefined;
-    const { usage, requested, lost, usedElsewhere, avoided } = this;
+    const { usage, requested, lost, usedElsewhere, avoided, remembered } = this;
     const isTaken = (address: IpAddress): boolean => usage.isInUse(address) || avoided.has(address);
     const isWanted = (address: IpAddress): boolean =>
       isTaken(address) || requested.has(address) || lost.has(address);
-    // The Service's own external IPs are as good for it as any other address.
-    const own = usedElsewhere
-      .addressesOf(service)
-      .filter((address) => !isWanted(address) && this.otherUserOf(address, service) === undefined);
+    const isUnclaimed = (address: IpAddress): boolean =>
+      !isWanted(address) && this.otherUserOf(address, service) === undefined;
+    // The Service's own external IPs, and what it has left, are as good for it as any address.
+    const own = [
+      ...usedElsewhere.addressesOf(service),
+      ...(remembered.of(service)?.addresses ?? []),
+    ].filter((address) => isUnclaimed(address) && !remembered.isLeftByOther(address, service));
     for (const range of ranges) {
-      const free = range.lowestFree((address) => isWanted(address) || usedElsewhere.has(address));
+      const free = range.lowestFree(
+        (address) => isWanted(address) || usedElsewhere.has(address) || remembered.has(address),
+      );
       const choices = own.filter((address) => range.owns(address)).concat(free ?? []);
       if (choices.length > 0) return choices.sort(compareIpAddresses)[0];
     }
     const isFree = (address: IpAddress): boolean =>
       ranges.some((range) => range.owns(address)) && !isTaken(address);
     return (
+      remembered
+        .list()
+        .flatMap(({ addresses }) => addresses)
+        .find((address) => isFree(address) && isUnclaimed(address)) ??
       requested
         .list()
         .find((address) => isFree(address) && this.harmOf([address], service) === 0) ??

@@ -26,6 +26,7 @@ import {
 import { AllocatorState } from "./allocator-state.ts";
 import { type DecisionContext, decide } from "./decide.ts";
 import { PoolSet } from "./pool-set.ts";
+import type { LeftAllocation, RememberedAddresses } from "./remembered-addresses.ts";
 import { AddressSearch } from "./search.ts";
 import type { ServicesOnAddress, SharingConfig } from "./sharing.ts";
 
@@ -55,6 +56,11 @@ export class Allocator {
     return this.#state.allocations;
   }
 
+  /** What Services had when they were deleted, or stopped being load balancers. */
+  get remembered(): Pick<RememberedAddresses, "add" | "expire" | "list" | "of"> {
+    return this.#state.remembered;
+  }
+
   /** Replaces the pools. Services keep their addresses until their next decision. */
   setPools(pools: ReadonlyMap<string, Pool>): void {
     this.#state.pools = new PoolSet(pools);
@@ -74,6 +80,8 @@ export class Allocator {
     const { addresses = [], sharing } = allocation ?? {};
     const hasSameSharing = isSameExcept(formerSharing, sharing);
     const given = without(allocated, addresses);
+    const gained = without(addresses, allocated);
+    const left = allocation === undefined ? [] : this.#endRemembering(service, gained);
     for (const address of given) usage.change(address, (each) => each.startRelease(service));
     for (const address of hasSameSharing ? without(addresses, allocated) : addresses) {
       usage.change(address, (each) => each.assign(service, sharing));
@@ -82,9 +90,8 @@ export class Allocator {
     if (allocation === undefined) allocations.delete(service);
     else allocations.set(service, allocation);
     this.#updateWithoutPool(service);
-    const gained = without(addresses, allocated);
     const stillNew = without(newlyAssigned.get(service) ?? [], given);
-    const added = without(gained, this.#state.lost.addressesOf(service));
+    const added = without(gained, [...this.#state.lost.addressesOf(service), ...left]);
     if (allocation === undefined) newlyAssigned.delete(service);
     else newlyAssigned.set(service, [...stillNew, ...added]);
     for (const address of gained) this.#endReturnsTo(address, service);
@@ -152,6 +159,17 @@ export class Allocator {
       return kind !== "exclusive" && kind !== "key";
     });
     if (remaining !== undefined) this.setFormer(service, remaining);
+  }
+
+  /**
+   * Takes over a record of an earlier controller, without what a Service has got since. Call it
+   * for the oldest record first, after the Services have been adopted.
+   */
+  adoptRemembered(record: LeftAllocation): void {
+    if (this.allocations.has(record.service)) return;
+    const { usage, remembered } = this.#state;
+    const addresses = record.addresses.filter((each) => usage.on(each).soleOwner === undefined);
+    if (addresses.length > 0) remembered.add({ ...record, addresses });
   }
 
   /**
@@ -226,6 +244,20 @@ export class Allocator {
     const mac = this.#state.avoided.machineAt(address);
     if (mac === undefined) return undefined;
     return `The MAC address ${mac} answers ARP or NDP for it, so another machine may use it.`;
+  }
+
+  /**
+   * Forgets and returns what a Service that has an allocation again had left. An address that it's
+   * about to gain is no longer remembered for others either, unless they may have shared it.
+   */
+  #endRemembering(service: string, gained: readonly IpAddress[]): readonly IpAddress[] {
+    const { remembered, usage } = this.#state;
+    const left = remembered.of(service)?.addresses ?? [];
+    remembered.forget(service);
+    for (const address of without(gained, left)) {
+      if (usage.on(address).key === undefined) remembered.forgetAddress(address);
+    }
+    return left;
   }
 
   /** Nobody gets an address back once another Service has got it, unless they had shared it. */

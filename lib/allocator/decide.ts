@@ -10,6 +10,7 @@ import {
 } from "./allocation.ts";
 import type { AllocatorState } from "./allocator-state.ts";
 import { withFormerAddresses } from "./former-addresses.ts";
+import { preferRemembered } from "./recreated.ts";
 import { AddressSearch, requestsOther } from "./search.ts";
 
 /** The inputs of a decision about a Service's addresses, other than the Service's request. */
@@ -87,7 +88,9 @@ function serve(
     return { ...keep(state, request, true), refusal: violation };
   }
   const found = search.find();
-  if (!("reason" in found)) return { allocation: found };
+  if (!("reason" in found)) {
+    return { allocation: current === undefined ? preferRemembered(state, request, found) : found };
+  }
 
   const refusal = violation ?? found;
   if (current === undefined) return { allocation: oneOfTwo(state, request), refusal };

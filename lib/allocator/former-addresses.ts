@@ -28,7 +28,8 @@ import type { AllocatorState } from "./allocator-state.ts";
 import { AddressSearch, requestsOther } from "./search.ts";
 
 /**
- * How long a Service that has a replacement still returns to its former address (milliseconds).
+ * How long a Service that has a replacement, or was deleted, still returns to its former address
+ * (milliseconds).
  * With less, a mistake that takes a while to find moves the Service for good. With more, clients
  * may have followed it to the replacement, and the return would cut them off.
  */
@@ -82,11 +83,15 @@ export function withFormerAddresses(
   });
   const hasReplacement = next.some((address) => !includesAddress(former.addresses, address));
   const hasMoved = !sameAddresses(state.allocations.get(request.service)?.addresses ?? [], next);
-  // The Service's condition stores whole seconds.
-  const fromNow = Math.ceil((wallMs + RETURN_WITHIN_MS) / 1000) * 1000;
+  const fromNow = returnDeadline(wallMs);
   const end = hasMoved ? fromNow : (former.until ?? fromNow);
   const until = hasReplacement ? end : undefined;
   return { ...amended, former: { ...former, replacements, isKeptOut, until } };
+}
+
+/** The end of a time for a return that starts at `wallMs`. Statuses store whole seconds. */
+export function returnDeadline(wallMs: number): number {
+  return Math.ceil((wallMs + RETURN_WITHIN_MS) / 1000) * 1000;
 }
 
 /** The replacements of the record, with one that is lost now. A known one keeps its position. */
@@ -174,8 +179,7 @@ function returnTo(former: LostAllocation, situation: Situation): Outcome | undef
   const { state, request, outcome } = situation;
   const otherwise = outcome.allocation?.addresses ?? [];
   const isLacking = (address: IpAddress): boolean => !includesAddress(otherwise, address);
-  const singles = former.addresses.length > 1 ? former.addresses.map((each) => [each]) : [];
-  for (const wanted of [former.addresses, ...singles]) {
+  for (const wanted of wholeThenSingles(former.addresses)) {
     const lacking = wanted.filter(isLacking);
     if (lacking.length === 0 || lacking.some((each) => state.avoided.isConfirmed(each))) continue;
     // The return to one of two addresses must cost neither the other one nor an IP family.
@@ -195,8 +199,13 @@ function returnTo(former: LostAllocation, situation: Situation): Outcome | undef
   return undefined;
 }
 
+/** What a Service tries to get back: the list itself, and then each of two addresses alone. */
+export function wholeThenSingles(addresses: readonly IpAddress[]): (readonly IpAddress[])[] {
+  return [addresses, ...(addresses.length > 1 ? addresses.map((each) => [each]) : [])];
+}
+
 /** The Service's request, narrowed to these addresses. Undefined if it rules one of them out. */
-function asRequested(
+export function asRequested(
   request: KnownRequest,
   wanted: readonly IpAddress[],
 ): AllocationRequest | undefined {

@@ -6,7 +6,8 @@
 
 import { allAddressesOf, type AllocationRequest, restrictionsOf } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
-import { digestOf } from "../allocator/former-addresses.ts";
+import { digestOf, returnDeadline } from "../allocator/former-addresses.ts";
+import type { LeftAllocation } from "../allocator/remembered-addresses.ts";
 import { compareText } from "../compare-text.ts";
 import { allocatedFromPoolOf } from "../config/annotations.ts";
 import type { Labels } from "../config/config.ts";
@@ -73,9 +74,14 @@ export class Assigner {
     return ordered;
   }
 
-  /** Takes over what else an earlier controller has left. Call it after the first `adoptAll`. */
-  adoptRecords(): void {
+  /**
+   * Takes over what else an earlier controller has left. Call it after the first `adoptAll`.
+   *
+   * @param remembered The records in the statuses of the pools, the oldest first.
+   */
+  adoptRecords(remembered: readonly LeftAllocation[]): void {
     const { allocator, lbClass, services: cache } = this.#options;
+    for (const record of remembered) allocator.adoptRemembered(record);
     // If Herald's --lb-class has changed, Services that are now of another loadBalancerClass can
     // have addresses that Herald assigned. Those stay reserved, in case the flag changes back.
     for (const service of cache.list()) {
@@ -93,6 +99,23 @@ export class Assigner {
     // A restore of etcd can bring back a deleted Service, with its addresses.
     if (allocatedFromPoolOf(service.metadata) !== undefined) this.#adopt(service);
     this.#adoptFormer(service);
+  }
+
+  /**
+   * Remembers the addresses of a Service if this change deletes it, or gives it another type. Call
+   * it before the addresses are released.
+   *
+   * @param after Undefined if the Service is deleted.
+   */
+  rememberIfLeaving(before: Service, after: Service | undefined, wallMs: number): void {
+    if (after?.spec.type === "LoadBalancer") return;
+    const { allocator } = this.#options;
+    const service = keyOf(before);
+    const { addresses } = allocator.allocations.get(service) ?? {};
+    const parsed = this.#parse(before);
+    if (addresses === undefined || !("request" in parsed)) return;
+    const request = digestOf(parsed.request);
+    allocator.remembered.add({ service, addresses, request, until: returnDeadline(wallMs) });
   }
 
   /**
@@ -168,6 +191,7 @@ export class Assigner {
    */
   decide(service: Service, turn: Turn, asked = new Set<string>()): ServiceDecision {
     asked.add(keyOf(service));
+    this.#options.allocator.remembered.expire(turn.wallMs);
     // The Service can be offered each address of a large pool in turn, too many for a recursion.
     for (;;) {
       const decision = decideService(service, this.#read(service), {

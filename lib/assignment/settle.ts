@@ -5,6 +5,7 @@
 
 import { isSameUse } from "../allocator/allocation.ts";
 import { Allocator } from "../allocator/allocator.ts";
+import type { LeftAllocation } from "../allocator/remembered-addresses.ts";
 import type { Pool } from "../config/config.ts";
 import {
   type CustomResource,
@@ -42,6 +43,8 @@ export interface SettleOptions {
   readonly lbClass: string | undefined;
   /** The time, in RFC 3339 with whole seconds. */
   readonly at: string;
+  /** What the statuses of the stored pools remember of deleted Services, the oldest first. */
+  readonly remembered?: readonly LeftAllocation[];
   /** The objects after a change that the running controller sees, with their stored statuses. */
   readonly changed?: AssignmentInput | undefined;
 }
@@ -90,7 +93,7 @@ class ControllerRun {
   /** The Services whose addresses have changed in this round, in the allocator or in the status. */
   readonly #moved = new Set<string>();
 
-  constructor(stored: AssignmentInput, { lbClass, at }: SettleOptions) {
+  constructor(stored: AssignmentInput, { lbClass, at, remembered = [] }: SettleOptions) {
     this.#at = at;
     this.#assigner = new Assigner({
       allocator: this.#allocator,
@@ -105,13 +108,14 @@ class ControllerRun {
     for (const report of stored.speakerStatuses) avoidConflicts(this.#allocator, report);
     this.#load(stored);
     this.#assigner.adoptAll();
-    this.#assigner.adoptRecords();
+    this.#assigner.adoptRecords(remembered);
   }
 
   change(changed: AssignmentInput): void {
     const former = this.#services;
     this.#load(changed);
-    for (const key of former.keys()) {
+    for (const [key, service] of former) {
+      this.#assigner.rememberIfLeaving(service, this.#services.get(key), Date.parse(this.#at));
       if (!this.#services.has(key)) this.#allocator.release(key);
     }
     const isKnown = (service: Service): boolean =>

@@ -19,6 +19,7 @@ describe("docs/reference", () => {
       ...(pages.get("resources.md") ?? "").matchAll(/^\| `([^`]+)`(?: \\\*)? \*\*\+\*\*/gm),
     ].map((match) => match[1]);
     expect(additions).toEqual([
+      "status.rememberedAddresses",
       "status.conditions",
       "status.since",
       "status.reason",

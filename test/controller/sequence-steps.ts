@@ -415,6 +415,26 @@ export function mistakeHistory(other: fc.Arbitrary<Step>): fc.Arbitrary<Step[]> 
     .map((parts) => parts.flat());
 }
 
+/** Generates a history in which a few Services are often deleted and created again as they were. */
+export function recreationHistory(other: fc.Arbitrary<Step>): fc.Arbitrary<Step[]> {
+  const spec = { layout: 0, autoAssign: true, avoidBuggyIPs: false, serviceAllocation: undefined };
+  const large: Step = { kind: "pool", pool: "large", spec };
+  return fc
+    .tuple(fc.boolean(), fc.array(shape, { minLength: 6, maxLength: 6 }))
+    .chain(([hasRoom, shapes]) => {
+      const creations = NAMES.map((name, index): Step => ({
+        kind: "create",
+        name,
+        shape: shapes[index] ?? PLAIN,
+      }));
+      const again = fc.constantFrom(...creations);
+      const later = fc.oneof(remove, remove, again, again, again, restart, pool, other);
+      return fc
+        .array(later, { minLength: 15, maxLength: 30 })
+        .map((steps) => [...(hasRoom ? [large] : []), ...creations, ...steps]);
+    });
+}
+
 /** Generates an edit after which the Service "a" requests an IP of the large pool, and a wait. */
 const nextRequest = fc.tuple(
   fc.nat(15).map((host): Step => {

@@ -8,6 +8,7 @@ import {
   recordedFormerOf,
   recordedRestrictionsOf,
 } from "../../lib/assignment/assignment-condition.ts";
+import { rememberedIn } from "../../lib/assignment/remembered-status.ts";
 import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
@@ -72,4 +73,16 @@ test("reads lost replacements, and the restrictions despite which a Service had 
     ],
   });
   expect(recordedRestrictionsOf(service, [parseIpAddress("203.0.113.1")])).toEqual(["autoAssign"]);
+});
+
+test("reads what a pool remembers of a deleted Service", () => {
+  const status = readSamples<Record<string, object>>("next/statuses.yaml")["ipaddresspool"];
+  expect(rememberedIn([{ metadata: { name: "main" }, status }], Date.UTC(2026, 0, 1))).toEqual([
+    {
+      service: "default/web",
+      addresses: ["192.0.2.10", "2001:db8::10"].map(parseIpAddress),
+      request: "648b152a",
+      until: Date.UTC(2026, 0, 1, 1),
+    },
+  ]);
 });

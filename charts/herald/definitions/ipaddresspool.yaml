@@ -217,6 +217,34 @@ spec:
                   description: Number of free IPv6 addresses. 9223372036854775807 means this many or more.
                   type: integer
                   format: int64
+                rememberedAddresses:
+                  description: Herald's addition. The IPs of Services that were deleted, or changed their type, in case they come back.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  items:
+                    description: What one Service had.
+                    type: object
+                    required:
+                      - service
+                      - addresses
+                      - until
+                    properties:
+                      service:
+                        description: The Service, as namespace/name.
+                        type: string
+                      addresses:
+                        description: Its IPs.
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                      request:
+                        description: A digest of its requested IPs, pool, and sharing key.
+                        type: string
+                      until:
+                        description: When the entry expires. It can stay listed for longer.
+                        type: string
+                        format: date-time
                 conditions:
                   description: Herald's addition. Whether the pool is valid and, if not, why.
                   type: array

@@ -22,11 +22,12 @@ describeOnLab(
   "which address a Service gets",
   { name: "assign", nodes: 1, herald: { controllers: 1 } },
   (lab) => {
+    // The IPs of deleted Services are assigned last, so tests that expect an IP use new ranges.
     afterEach(() => clear(lab()));
 
     test("events and doctor explain a refused status, for as long as it's refused", async () => {
       await lab().apply(
-        `${pool("main", ["172.20.250.10/31"])}---\n${service({ name: "annotations" })}`,
+        `${pool("main", ["172.20.250.30/31"])}---\n${service({ name: "annotations" })}`,
       );
       await expectAddress(lab(), "annotations");
       const stop = await startMutatingWebhook(lab());
@@ -284,7 +285,7 @@ describeOnLab(
     });
 
     test("a Service of another class is ignored, even if it has one of our IPs", async () => {
-      await lab().apply(pool("small", ["172.20.250.10-172.20.250.19"]));
+      await lab().apply(pool("small", ["172.20.250.20-172.20.250.29"]));
       await lab().apply(
         service({ name: "foreign", serviceSpec: ["loadBalancerClass: example.com/other"] }),
       );
@@ -297,13 +298,13 @@ describeOnLab(
         "--subresource=status",
         "--type=merge",
         "-p",
-        JSON.stringify({ status: { loadBalancer: { ingress: [{ ip: "172.20.250.19" }] } } }),
+        JSON.stringify({ status: { loadBalancer: { ingress: [{ ip: "172.20.250.29" }] } } }),
       ]);
       const before = await serviceOf(lab(), "foreign");
       // Once a newer Service has its address, the controller has also processed the older one, and
       // would have changed it by now.
       await lab().apply(service({ name: "ours" }));
-      await expectAddress(lab(), "ours", "172.20.250.10");
+      await expectAddress(lab(), "ours", "172.20.250.20");
       assert.deepEqual(await serviceOf(lab(), "foreign"), before);
       assert.deepEqual(await eventsOf(lab(), "foreign"), []);
     });

@@ -225,7 +225,7 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
     // Selectors that match no namespace at all would take no IP.
     await lab().kubectl(["label", "namespace", "kube-public", `${TEAM}=red`]);
     await lab().apply(
-      pool("red", ["172.20.250.10-172.20.250.11"], {
+      pool("red", ["172.20.250.10/32"], {
         serviceAllocation: { namespaceSelectors: [RED] },
       }),
     );
