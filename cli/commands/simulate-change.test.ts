@@ -296,6 +296,41 @@ describe("simulate apply", () => {
     expect(await judge("apply -f file", repair, cluster)).toEqual([0, "note db GetsAddressBack"]);
   });
 
+  test.each([
+    [{}, "2999-01-01T00:00:00Z", '10.0.0.77 from pool "pool". It had that before.'],
+    [{}, "2001-01-01T00:00:00Z", "a free IPv4 address"],
+    [{ [POOL]: "pool" }, "2999-01-01T00:00:00Z", "a free IPv4 address"],
+  ])(
+    "a deleted Service with %j, remembered until %s, gets %s",
+    async (request, until, expected) => {
+      const rememberedAddresses = [{ service: "default/shop", addresses: ["10.0.0.77"], until }];
+      const spec = { addresses: ["10.0.0.0/24"] };
+      const pools = [{ ...resource("pool", spec), status: { rememberedAddresses } }];
+      const { out } = await run("apply -f file", [manifest("shop", request)], { pools });
+      expect(out.replaceAll(/\s+/g, " ")).toContain(`Would have ${expected}`);
+    },
+  );
+
+  test("falling back to a younger replacement still changes a Service's IP", async () => {
+    const db = stored("db", "10.0.0.2");
+    const message =
+      '10.0.0.2 from pool "pool". The Service had 10.9.0.1 from pool "pool", and gets that back ' +
+      'if a pool allows it. It later had 10.0.0.2 from pool "pool". ' +
+      'It later had 10.0.0.200 from pool "pool".';
+    const condition = {
+      type: ADDRESS_ASSIGNED,
+      reason: "Assigned",
+      message,
+      lastTransitionTime: NOW,
+    };
+    db.status = { ...db.status, conditions: [{ ...condition, status: "True" }] };
+    const typo = [pool("pool", "10.0.0.128/25")];
+    expect(await judge("apply -f file", typo, { services: [db] })).toEqual([
+      1,
+      "error db ChangesAddress",
+    ]);
+  });
+
   test("a Service that requests its pool as before doesn't ask to move", async () => {
     const services = [stored("db", "10.0.0.200", { [POOL]: "pool" })];
     const split = [pool("upper", "10.0.0.128/25"), pool("pool", "10.0.0.0/25"), FOR_ALL_POOLS];

@@ -30,7 +30,12 @@ export function addressEffect(
     after.addresses.every(
       (each) => after.chosen.includes(each) || before?.addresses.includes(each),
     );
-  return isSame ? undefined : note("GetsAddress", `Would have ${describeAddresses(after)}.`);
+  if (isSame) return undefined;
+  const what = `Would have ${describeAddresses(after)}.`;
+  const isBack = after.addresses.every((each) => after.former.includes(each));
+  return isBack
+    ? note("GetsAddressBack", `${what} It had that before.`)
+    : note("GetsAddress", what);
 }
 
 /** The IPs that the Service has today, and keeps in this outcome. */

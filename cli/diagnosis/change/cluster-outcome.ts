@@ -3,8 +3,12 @@
  * and the speakers' rules then say whether it's served there.
  */
 
+import { lostAllocationsOf } from "../../../lib/allocator/allocation.ts";
 import type { Allocator } from "../../../lib/allocator/allocator.ts";
+import { digestOf } from "../../../lib/allocator/former-addresses.ts";
+import type { LeftAllocation } from "../../../lib/allocator/remembered-addresses.ts";
 import { recordedFormerOf } from "../../../lib/assignment/assignment-condition.ts";
+import { rememberedIn } from "../../../lib/assignment/remembered-status.ts";
 import { type Problem as Unmet, problemOf } from "../../../lib/assignment/service-plan.ts";
 import type { ServiceRequest } from "../../../lib/assignment/service-request.ts";
 import { statusAddresses } from "../../../lib/assignment/service-status.ts";
@@ -17,7 +21,7 @@ import type { Config } from "../../../lib/config/config.ts";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { type CustomResource, keyOf, type Service } from "../../../lib/kube/objects.ts";
-import { formatIpAddress } from "../../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, sameAddresses } from "../../../lib/net/ip-address.ts";
 import { Outcomes } from "../serving/outcomes.ts";
 import { type ClusterView, viewOf } from "../view/cluster-view.ts";
 
@@ -28,7 +32,7 @@ export interface AssignedService {
   readonly parsed: ServiceRequest;
   /** The IPs in its status today. */
   readonly stored: readonly string[];
-  /** The IPs that it has lost before today, and gets back once it may. */
+  /** The IPs that it has lost or left before today, and prefers to those that it has. */
   readonly former: readonly string[];
   readonly addresses: readonly string[];
   /** Those of `addresses` that Herald chooses by itself. A real cluster can choose others. */
@@ -59,16 +63,18 @@ export interface ClusterOutcome {
 export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutcome {
   const { config, speakers } = stored.cluster.parts;
   const snapshot = changed ?? stored.snapshot;
+  const remembered = rememberedIn(stored.snapshot.pools, Date.parse(snapshot.at));
   const { services: settled, allocator } = settle(inputOf(stored.snapshot, config), {
     lbClass: speakers.settings.loadBalancerClass,
     at: snapshot.at,
+    remembered,
     changed: changed && inputOf(changed, parseConfig(changed, config).config),
   });
   const services = new Map<string, AssignedService>();
   for (const service of snapshot.services) {
     const each = settled.get(keyOf(service));
     if (each === undefined || ["none", "foreign"].includes(each.decision.parsed.kind)) continue;
-    services.set(keyOf(service), assignedService(service, each));
+    services.set(keyOf(service), assignedService(service, each, remembered));
   }
   hideChosenAddresses(services);
   const objects = [...settled.values()].map(({ object }) => object);
@@ -125,13 +131,34 @@ function inputOf(snapshot: Snapshot, { pools }: Config): AssignmentInput {
   return { ...snapshot, pools };
 }
 
+/** The IPs that the Service had before its present ones, or before it was created again. */
+function formerOf(
+  stored: Service,
+  parsed: ServiceRequest,
+  remembered: readonly LeftAllocation[],
+): IpAddress[] {
+  const present = statusAddresses(stored);
+  const lost = lostAllocationsOf(recordedFormerOf(stored));
+  const index = lost.findIndex(({ addresses }) => sameAddresses(addresses, present));
+  const older = index < 0 ? lost : lost.slice(0, index);
+  const left = remembered.filter(
+    ({ service, request }) =>
+      service === keyOf(stored) &&
+      present.length === 0 &&
+      "request" in parsed &&
+      request === digestOf(parsed.request),
+  );
+  return [...older, ...left].flatMap(({ addresses }) => addresses);
+}
+
 function assignedService(
   stored: Service,
   { object, decision, whyLost }: SettledService,
+  remembered: readonly LeftAllocation[],
 ): AssignedService {
   const { parsed, allocation } = decision;
   const had = statusAddresses(stored).map(formatIpAddress);
-  const former = (recordedFormerOf(stored)?.addresses ?? []).map(formatIpAddress);
+  const former = formerOf(stored, parsed, remembered).map(formatIpAddress);
   const addresses = (allocation?.addresses ?? []).map(formatIpAddress);
   const known = [...had, ...former, ...requestedBy(parsed)];
   return {

@@ -1,6 +1,9 @@
 /** What Herald knows about an IP address that none of its Services has. */
+import { allAddressesOf } from "../../../lib/allocator/allocation.ts";
+import { formatDeadline } from "../../../lib/allocator/former-addresses.ts";
 import { PoolRange } from "../../../lib/allocator/pool-range.ts";
 import { recordedFormerOf } from "../../../lib/assignment/assignment-condition.ts";
+import { rememberedIn } from "../../../lib/assignment/remembered-status.ts";
 import { readServiceRequest } from "../../../lib/assignment/service-request.ts";
 import type { Pool } from "../../../lib/config/config.ts";
 import {
@@ -33,7 +36,7 @@ export function addressReport(ip: IpAddress, view: ClusterView): AddressReport {
   const pools = [...view.cluster.parts.config.pools.values()];
   const pool = pools.find(({ ranges }) => ranges.some((range) => rangeContains(range, ip)));
   const uses = otherUsesOf(address, view);
-  const wishes = wishesFor(ip, view);
+  const wishes = [...wishesFor(ip, view), ...formerOwnersOf(ip, view)];
   if (pool === undefined) {
     const invalid = new Set(
       view.errors.filter(({ kind }) => kind === "IPAddressPool").map(({ name }) => name),
@@ -89,9 +92,20 @@ function wishesFor(ip: IpAddress, { services, cluster }: ClusterView): string[] 
       const explain = shell`kubectl herald explain ${key}`;
       return `Service ${key} requests it. '${explain}' says why it lacks it.`;
     }
-    const former = recordedFormerOf(object)?.addresses ?? [];
+    const former = allAddressesOf(recordedFormerOf(object));
     return includesAddress(former, ip) ? `Service ${key} had it before.` : [];
   });
+}
+
+/** A sentence for each Service that had the address until it was deleted, or changed its type. */
+function formerOwnersOf(ip: IpAddress, { snapshot }: ClusterView): string[] {
+  return rememberedIn(snapshot.pools, Date.parse(snapshot.at))
+    .filter(({ addresses }) => includesAddress(addresses, ip))
+    .map(
+      ({ service, until }) =>
+        `Service ${service} had it before it was deleted or changed its type. ` +
+        `Until ${formatDeadline(until)}, that Service gets it first, and others get it last.`,
+    );
 }
 
 function restrictionsOf({ autoAssign, serviceAllocation }: Pool): string[] {
