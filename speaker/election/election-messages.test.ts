@@ -148,24 +148,3 @@ test("a speaker whose clock is behind publishes above the version of its predece
     body: { update: { version: 9e9 + 1, claims: [{ address: VIP }] } },
   });
 });
-
-test.each([
-  [undefined, 1],
-  ["works", 0],
-] as const)(
-  "beside a member whose kube-proxy is %s, a start repeats the info %i times",
-  (kubeProxy, count) => {
-    const speaker = new Speaker();
-    const info = { ...infoOf("b"), kubeProxy };
-    const update = { publisher: "b", base: 0, version: 1, info, claims: [], removed: [] };
-    speaker.receive("b", { kind: "update", update });
-    speaker.receive("c", gossip, [record("c", { incarnation: 2, state: "left" })]);
-    speaker.cluster.runUntil(1_001);
-    speaker.receive("c", gossip, [record("c", { incarnation: 3 })]);
-    speaker.cluster.runUntil(1_002);
-    const repeated = speaker.sent().filter(({ to, body }) => {
-      return to === addressOf("c") && body.kind === "update" && body.update.info !== undefined;
-    });
-    expect(repeated).toHaveLength(count);
-  },
-);

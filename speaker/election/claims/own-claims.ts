@@ -77,11 +77,6 @@ export class OwnClaims {
     return true;
   }
 
-  /** Makes the next update contain this node's info, although it hasn't changed. */
-  repeatInfo(): void {
-    this.#hasNewInfo = true;
-  }
-
   /**
    * Continues the numbering at `version`. Returns an update with all claims, because no member has
    * the version before it.
