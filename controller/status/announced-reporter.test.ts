@@ -458,6 +458,16 @@ describe("a VIP without a leader", () => {
     expect(fixture.condition).toMatch(/^Unknown NotAnnouncedYet: /);
   });
 
+  test("has the leader of a reported move, while its status names the dead node", async () => {
+    const { client } = await beginWithLeader();
+    const at = "2026-01-01T12:00:00Z";
+    const moves = [{ at, from: "node1", reason: "LeaderDead", services: ["default/web"] }];
+    client.remove(pods, { namespace, name: "speaker-node1" });
+    client.put(speakerStatuses, speakerStatus("node2", { moves }));
+    await fixture.pass(60_000);
+    expect(fixture.condition).toMatch(/^True Announced: node2 announces /);
+  });
+
   test("is down within 10 seconds if no speaker is left to be the proxy responder", async () => {
     const { client } = await beginWithLeader();
     for (const name of ["node1", "node2", "node3"]) {

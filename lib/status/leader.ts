@@ -4,6 +4,7 @@
  */
 import { compareText } from "../compare-text.ts";
 import type { CustomResource } from "../kube/objects.ts";
+import type { LeaderStatus } from "./parse-statuses.ts";
 import { speakerStatusOf } from "./speaker-status.ts";
 
 /**
@@ -33,6 +34,40 @@ export function leaderAmong<T extends L2StatusFields>(
     compareText(b.since ?? "", a.since ?? "") ||
     compareText(a.node ?? "", b.node ?? "");
   return statuses.filter(({ node = "" }) => node !== "").sort(compare)[0];
+}
+
+/**
+ * Returns a function that brings the ServiceL2Statuses of one Service up to date. A speaker reports
+ * all its moves in one write, but needs several requests for each status. So while the statuses
+ * name only nodes that are away, a later move to another node stands in for them.
+ *
+ * @param ready the nodes whose speaker is ready
+ */
+export function statusUpdaterOf(
+  speakerStatuses: readonly CustomResource[],
+  ready: ReadonlySet<string>,
+): (statuses: readonly LeaderStatus[]) => readonly LeaderStatus[] {
+  const countUnreachableReports = unreachableReportCounterOf(speakerStatuses, ready);
+  const isAway = (node: string): boolean => !ready.has(node) || countUnreachableReports(node) > 0;
+  const moves = speakerStatuses.flatMap((object) =>
+    (speakerStatusOf(object).moves ?? []).map((move) => ({ ...move, node: object.metadata.name })),
+  );
+  const latest = new Map(
+    moves
+      .sort((a, b) => compareText(a.at, b.at))
+      .flatMap((move) => move.services.map((service) => [service, move] as const)),
+  );
+  return (statuses) => {
+    const service = statuses[0]?.service ?? "";
+    const move = latest.get(service);
+    if (move === undefined || !ready.has(move.node)) return statuses;
+    const { node, at, reason } = move;
+    const lags = statuses.every(
+      (each) => each.node !== node && isAway(each.node) && (each.since ?? "") <= at,
+    );
+    const unknown = { mac: undefined, interfaces: [], test: undefined };
+    return lags ? [...statuses, { service, node, since: at, reason, ...unknown }] : statuses;
+  };
 }
 
 /** The nodes that a SpeakerStatus reports as down or unreachable. */

@@ -175,7 +175,10 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
         owner: () => undefined,
         onResult: () => {},
       });
-      const leaders = new LeaderStatuses("node1", statuses, systemClock, () => {});
+      const leaders = new LeaderStatuses("node1", statuses, systemClock, {
+        onSoleLeader() {},
+        onReplaced() {},
+      });
       const address = {
         sinceUnixMs: 0,
         isConfirmed: true,

@@ -7,6 +7,7 @@ import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
 import { announcementsOf } from "../../../lib/placement/bgp-routes.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
+import { leaderStatus } from "../../../lib/status/parse-statuses.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A problem together with the problems that it causes. Its severity is the worst of them all. */
@@ -50,7 +51,7 @@ const INDEPENDENT = new Set([
 /** The reasons of problems that a failed node causes if any affected pod is on that node. */
 const WITH_ANY_POD = new Set(["SomeConnectionsFail", "ConnectionTimeout", "NotForwarded"]);
 /** The reasons of problems that failed nodes cause only if all affected pods are on such nodes. */
-const WITH_ALL_PODS = new Set(["NoReadyEndpoint", "NoSpeaker", "NoController"]);
+const WITH_ALL_PODS = new Set(["NoReadyEndpoint", "NoSpeaker", "NoController", "NotAnnouncedYet"]);
 
 /**
  * Groups the problems by their cause. Errors come first, and otherwise the order of the problems
@@ -71,6 +72,8 @@ export function findingsOf(problems: readonly Problem[], view: ClusterView): Fin
 /** A key that is equal for problems that the same action fixes. */
 function fixKeyOf({ reason, message, nextStep, command }: Problem): string {
   if (INDEPENDENT.has(reason) || nextStep === "") return JSON.stringify([reason, message, command]);
+  // The command names one Service, but speakers that are behind are so with all of them.
+  if (reason === "NotAnnouncedYet") return JSON.stringify([nextStep, reason]);
   // Problems with the same advice and command have the same fix. If there is no command, their
   // reasons must be equal too.
   return JSON.stringify([nextStep, command ?? reason]);
@@ -92,13 +95,21 @@ function causeFinder(
   };
   const slices = Map.groupBy(view.snapshot.endpointSlices, serviceKeyOfSlice);
 
-  /** The node of each pod that the problem is about. Undefined for a pod without a node. */
+  const statuses = Map.groupBy(view.snapshot.l2Statuses.map(leaderStatus), (each) => each.service);
+
+  /**
+   * The node of each pod that the problem is about, or of its Service's former leader. Undefined
+   * for a pod without a node.
+   */
   const nodesOf = ({
     reason,
     subject: { kind, namespace, name },
   }: Problem): (string | undefined)[] => {
     if (reason === "NoController") {
       return heraldPodsOf(view.snapshot.pods, "controller").map(({ spec }) => spec?.nodeName);
+    }
+    if (reason === "NotAnnouncedYet") {
+      return (statuses.get(`${namespace}/${name}`) ?? []).map(({ node }) => node);
     }
     const own = kind === "Service" ? (slices.get(`${namespace}/${name}`) ?? []) : [];
     return own.flatMap(({ endpoints }) => endpoints ?? []).map(({ nodeName }) => nodeName);

@@ -39,7 +39,11 @@ import {
   unreachableNodesOf,
 } from "../../../lib/status/down-nodes.ts";
 import { type SpeakerSummary, speakerSummaryOf } from "../../../lib/status/herald-pods.ts";
-import { leaderAmong, unreachableReportCounterOf } from "../../../lib/status/leader.ts";
+import {
+  leaderAmong,
+  statusUpdaterOf,
+  unreachableReportCounterOf,
+} from "../../../lib/status/leader.ts";
 import {
   leaderStatus,
   type LeaderStatus,
@@ -233,10 +237,10 @@ function leaderStatusesOf(
     const object = servicesByKey.get(service);
     return object === undefined || isAnnouncedPerController(object, pods);
   };
-  const statuses = l2Statuses.map(leaderStatus).filter(counts);
-  const byService = Map.groupBy(statuses, ({ service }) => service);
+  const update = statusUpdaterOf(speakerStatuses, nodes.speakers.ready);
+  const byService = Map.groupBy(l2Statuses.map(leaderStatus), ({ service }) => service);
   const leaders = [...byService.values()].flatMap(
-    (each) => leaderAmong(each, countUnreachableReports) ?? [],
+    (each) => leaderAmong(update(each).filter(counts), countUnreachableReports) ?? [],
   );
   return new Map(leaders.map((status) => [status.service, status]));
 }

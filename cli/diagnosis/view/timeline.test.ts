@@ -64,11 +64,15 @@ test("leaves out the moves of a former Service with the same name", () => {
   expect(web?.history.map(({ to }) => to)).toEqual(["node1"]);
 });
 
-test("doesn't show a speaker's restart as the time at which its node became the leader", () => {
-  const l2Statuses = [l2Status("web", "node1", "Resumed")];
-  expect(explainCluster(snapshotWith({ l2Statuses })).services[0]?.history).toMatchObject([
-    { message: "node1 remained the leader." },
-  ]);
+test.each(["Resumed", "InterfacesChanged"])("has no entry for a leader that stayed: %s", (why) => {
+  const l2Statuses = [l2Status("web", "node1", why)];
+  expect(explainCluster(snapshotWith({ l2Statuses })).services[0]?.history).toEqual([]);
+});
+
+test("has no second entry for a leader that was elected again", () => {
+  const move = { at: "2026-01-01T10:00:00Z", from: "node2", reason: "LeaderDead" };
+  const [api] = servicesWith({ node1: [{ ...move, services: ["default/api"] }] });
+  expect(api?.history).toMatchObject([move]);
 });
 
 test("a move outlasts its Service and its speaker's pod, unlike that speaker's reports", () => {

@@ -3,7 +3,11 @@ import { compareText } from "../../../lib/compare-text.ts";
 import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { describeMove } from "../../../lib/status/leader-reasons.ts";
 import type { LeaderStatus } from "../../../lib/status/parse-statuses.ts";
-import { type LeaderChange, speakerStatusOf } from "../../../lib/status/speaker-status.ts";
+import {
+  type LeaderChange,
+  MAX_REPORTS,
+  speakerStatusOf,
+} from "../../../lib/status/speaker-status.ts";
 
 /** One change of a Service's layer 2 leader. */
 export interface TimelineEntry extends LeaderChange {
@@ -13,7 +17,12 @@ export interface TimelineEntry extends LeaderChange {
   readonly to: string;
   /** What happened, and why. */
   readonly message: string;
+  /** Set if its speaker's history is full, and may have lost other moves of the same time. */
+  readonly isAtLimit?: true;
 }
+
+/** The reasons of a ServiceL2Status whose node was the leader before, too. */
+const STAYS: readonly (string | undefined)[] = ["Resumed", "InterfacesChanged"];
 
 /** Reads the recent leader changes from the SpeakerStatuses, by Service ("namespace/name"). */
 export function movesOf(
@@ -21,8 +30,12 @@ export function movesOf(
 ): ReadonlyMap<string, readonly TimelineEntry[]> {
   const entries = statuses.flatMap((object) => {
     const { moves = [] } = speakerStatusOf(object);
-    return moves.flatMap(({ services, ...change }) =>
-      services.map((service) => entryOf(service, object.metadata.name, change)),
+    const isFull = moves.flatMap(({ services }) => services).length >= MAX_REPORTS;
+    return moves.flatMap(({ services, ...change }, index) =>
+      services.map((service) => ({
+        ...entryOf(service, object.metadata.name, change),
+        ...(isFull && index === 0 && { isAtLimit: true as const }),
+      })),
     );
   });
   return Map.groupBy(entries, ({ service }) => service);
@@ -44,7 +57,10 @@ export function historyOf(
   // isolated node has no reason, because that node doesn't know whether the VIP has moved.
   if (leader?.since !== undefined && takeoverEntryOf(leader, history) === undefined) {
     const { service, node, since, reason } = leader;
-    if (reason !== undefined) history.push(entryOf(service, node, { at: since, reason }));
+    const hasStayed = STAYS.includes(reason) || history.toSorted(compareByTime).at(-1)?.to === node;
+    if (reason !== undefined && !hasStayed) {
+      history.push(entryOf(service, node, { at: since, reason }));
+    }
   }
   return history.sort(compareByTime);
 }
@@ -83,7 +99,6 @@ function entryOf(service: string, to: string, change: LeaderChange): TimelineEnt
 
 function describeChange(change: LeaderChange, to: string): string {
   const { from, reason } = change;
-  if (from === undefined && reason === "Resumed") return `${to} remained the leader.`;
   if (from === undefined) return withCause(`${to} became the leader.`, describeMove(change));
   const nodes = `${from} to ${to}`;
   const cause = describeMove(change, nodes);

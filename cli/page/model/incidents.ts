@@ -71,11 +71,15 @@ function describe(moves: Burst): string {
   const targets = new Set(moves.map(({ to }) => to));
   // Other namespaces stay, because several of them can have a Service of the same name.
   const names = [...services].map((service) => service.replace(/^default\//, ""));
-  const what = namesOrCount(names, "Service");
+  const isCut = moves.some(({ isAtLimit }) => isAtLimit);
+  const what = isCut
+    ? `at least ${countOf(names.length, "Service")}`
+    : namesOrCount(names, "Service");
+  const subject = isCut ? what.replace("at", "At") : what;
   const where = namesOrCount([...targets], "node");
-  if (reason === FAILOVER) return `${what} failed over from ${from} to ${where}.`;
+  if (reason === FAILOVER) return `${subject} failed over from ${from} to ${where}.`;
   if (reason === "HandedOver") return `${from} handed ${what} over to ${where}.`;
-  return `${what} moved from ${from} to ${where}.`;
+  return `${subject} moved from ${from} to ${where}.`;
 }
 
 function namesOrCount(names: readonly string[], noun: string): string {

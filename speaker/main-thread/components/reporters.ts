@@ -59,9 +59,11 @@ export function createReporters(context: Context): Reporters {
     reports.update({ kubeProxyFails: fails || undefined });
     if (fails) log.warn("kubeProxyFails", { msg: KUBE_PROXY_FAILS });
   });
-  const leaderStatuses: LeaderStatuses = new LeaderStatuses(node, statuses, clock, (key) =>
-    serviceEvents.nodeAssigned(key, "layer2", () => leaderStatuses.leads(key)),
-  );
+  const leaderStatuses: LeaderStatuses = new LeaderStatuses(node, statuses, clock, {
+    onSoleLeader: (key) =>
+      serviceEvents.nodeAssigned(key, "layer2", () => leaderStatuses.leads(key)),
+    onReplaced: (key, formerLeader) => announced.replaced(key, formerLeader),
+  });
   const announced: AnnouncedServices = new AnnouncedServices({
     node,
     clock,

@@ -1,5 +1,12 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { bgpPeers, ipAddressPools, nodes, services } from "../../../lib/kube/objects.ts";
+import {
+  bgpPeers,
+  ipAddressPools,
+  nodes,
+  services,
+  speakerStatuses,
+} from "../../../lib/kube/objects.ts";
+import { speakerStatusOf } from "../../../lib/status/speaker-status.ts";
 import { BATCH_MS, TableReconciler } from "../table/table-reconciler.ts";
 import { PACE_MS } from "../write-pacer.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
@@ -83,6 +90,29 @@ test("while VIPs wait for a leader, statuses and events are written only slowly"
   tell(false);
   await clock.advance(1);
   expect([writes("events"), writes("servicel2statuses")]).toEqual([40, 80]);
+});
+
+test("a failover goes before the statuses of new VIPs, and into the history", async () => {
+  const { api, clock, threads, speakers } = await started();
+  const former = cluster.theLeader("172.20.255.200");
+  const next = former === "node1" ? "node2" : "node1";
+  const stopped = speakers.get(former)?.stop();
+  speakers.delete(former);
+  for (const thread of threads.values()) thread.tell({ kind: "electing", isElecting: true });
+  for (let last = 210; last < 250; last++) addService(api, `new${last}`, `172.20.255.${last}`);
+  await clock.advance(2 * BATCH_MS);
+  // As after a time in which all nodes were down, the election knows no former leader.
+  const leads = { address: "172.20.255.200", sinceUnixMs: 0, interfaces: [] };
+  threads.get(next)?.tell({ kind: "leads", ...leads, reason: "FirstInRank" });
+  await clock.advance(PACE_MS);
+  expect(cluster.statusNodes().length).toBeLessThan(10);
+  expect(cluster.statusNodes()).not.toContain(former);
+  await clock.advance(2_000);
+  await stopped;
+  const status = api.peek(speakerStatuses, { namespace, name: next });
+  expect(status && speakerStatusOf(status).moves).toMatchObject([
+    { from: former, services: ["default/svc1"] },
+  ]);
 });
 
 test("only a few speakers delete the session states of a node that is down", async () => {

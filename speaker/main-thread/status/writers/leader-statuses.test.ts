@@ -49,7 +49,10 @@ class Speaker {
       owner: () => owner,
       onResult: () => {},
     });
-    this.#statuses = new LeaderStatuses(node, statuses, clock, (key) => this.wonBack.push(key));
+    this.#statuses = new LeaderStatuses(node, statuses, clock, {
+      onSoleLeader: (key) => void this.wonBack.push(key),
+      onReplaced: () => {},
+    });
     const informer: Informer<CustomResource> = new Informer({
       ...common,
       type: serviceL2Statuses,

@@ -70,6 +70,14 @@ export interface LedService {
   readonly isRestricted: boolean;
 }
 
+/** What other nodes' objects reveal about a Service ("namespace/name") that this node leads. */
+export interface LeaderListener {
+  /** A second leader has gone. */
+  onSoleLeader(service: string): void;
+  /** That node was the leader before this one. */
+  onReplaced(service: string, formerLeader: string): void;
+}
+
 /** Writes this node's ServiceL2Statuses, and deletes other nodes' for the same Services. */
 export class LeaderStatuses {
   readonly #node: string;
@@ -83,16 +91,10 @@ export class LeaderStatuses {
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
   /** The Services that another node has led beside this one, each with its next check. */
   readonly #contested = new Map<string, Timer>();
-  readonly #onSoleLeader: (service: string) => void;
+  readonly #listener: LeaderListener;
 
-  /** @param onSoleLeader called when a second leader has gone, and this node still leads */
-  constructor(
-    node: string,
-    statuses: StatusObjects,
-    clock: Clock,
-    onSoleLeader: (service: string) => void,
-  ) {
-    this.#onSoleLeader = onSoleLeader;
+  constructor(node: string, statuses: StatusObjects, clock: Clock, listener: LeaderListener) {
+    this.#listener = listener;
     this.#clock = clock;
     this.#node = node;
     this.#statuses = statuses;
@@ -114,10 +116,10 @@ export class LeaderStatuses {
     this.#otherLeaders.delete(service);
     this.#contested.get(service)?.cancel();
     this.#contested.delete(service);
-    for (const { metadata } of this.#found.objectsOf(service)) {
-      if (metadata.name === own) continue;
-      if (wasConfirmed) this.#statuses.cancelCorrection(metadata.name);
-      else this.#statuses.correct(metadata.name, 0);
+    const others = this.#found.objectsOf(service).filter(({ metadata }) => metadata.name !== own);
+    for (const object of others) {
+      if (wasConfirmed) this.#statuses.cancelCorrection(object.metadata.name);
+      else this.#replace(service, object);
     }
   }
 
@@ -155,7 +157,18 @@ export class LeaderStatuses {
     const service = serviceOf(change.object);
     if (service === undefined || !this.#confirmed.has(service)) return;
     const { name } = change.object.metadata;
-    if (name !== objectName("l2", this.#node, service)) this.#statuses.correct(name, 0);
+    if (name !== objectName("l2", this.#node, service)) this.#replace(service, change.object);
+  }
+
+  /**
+   * Replaces the object of a former leader. It's false now, so that goes before the objects of new
+   * VIPs, which are only missing.
+   */
+  #replace(service: string, { metadata, status }: CustomResource): void {
+    this.#statuses.correctFirst(objectName("l2", this.#node, service));
+    this.#statuses.correctFirst(metadata.name);
+    const { node } = (status ?? {}) as { readonly node?: string };
+    if (node !== undefined && node !== this.#node) this.#listener.onReplaced(service, node);
   }
 
   /**
@@ -192,7 +205,7 @@ export class LeaderStatuses {
       const names = this.#found.objectsOf(service).map(({ metadata }) => metadata.name);
       if (names.length !== 1 || names[0] !== own) return;
       this.#contested.delete(service);
-      this.#onSoleLeader(service);
+      this.#listener.onSoleLeader(service);
     });
     this.#contested.set(service, timer);
   }
