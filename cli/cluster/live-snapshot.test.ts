@@ -1,10 +1,11 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { resource, snapshotWith } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { endpointSlices, type KubeObject } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
 import { explainCluster } from "../diagnosis/summary/report-fake.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
 
@@ -90,4 +91,27 @@ test("keeps its objects, and is offline, while a proxy answers 404 to everything
   client.endWatches();
   await clock.advance(10_000);
   expect([live.read().pools.length, live.isConnected]).toEqual([1, false]);
+});
+
+test.each([
+  ["take 7 s", 7_000, undefined, true],
+  ["are forbidden", 0, 403, true],
+  ["hang", 1e9, undefined, false],
+  ["time out in the API server", 3_000, 504, false],
+])("if pings work, and reads %s, it stays connected or not", async (_, ms, code, isConnected) => {
+  const client = new FakeKubeClient();
+  const { live, clock } = await start(client);
+  const { version } = live;
+  const reads = vi.spyOn(client, "list").mockImplementation(async () => {
+    await sleep(clock, ms);
+    if (code !== undefined) throw new KubeError({ code, reason: "x", message: "x" });
+    return { items: [], resourceVersion: "1" };
+  });
+  for (const wait of [9_000, 60_000]) {
+    await clock.advance(wait);
+    expect([live.isConnected, live.version - version]).toEqual([isConnected, Number(!isConnected)]);
+  }
+  reads.mockRestore();
+  await clock.advance(2_000);
+  expect(live.isConnected).toBe(true);
 });

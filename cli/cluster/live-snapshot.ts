@@ -13,6 +13,7 @@ import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 import { isOptional } from "./read-snapshot.ts";
+import { StorageHeartbeat } from "./storage-heartbeat.ts";
 
 /** While a login takes longer than this, the snapshot counts as out of date. */
 const LOGIN_WITHIN_MS = 10_000;
@@ -38,6 +39,7 @@ export class LiveSnapshot {
   readonly #options: LiveSnapshotOptions;
   readonly #informers: ReadonlyMap<string, Informer<KubeObject>>;
   readonly #freshness: ApiFreshness;
+  readonly #heartbeat: StorageHeartbeat;
   readonly #waiting = new Set<() => void>();
   #changes = 0;
 
@@ -67,16 +69,19 @@ export class LiveSnapshot {
     );
     const informers = [...this.#informers.values()];
     this.#freshness = new ApiFreshness({ ...common, informers, onChange });
+    this.#heartbeat = new StorageHeartbeat({ ...options, onChange });
   }
 
   /** Starts the informers, and resolves when they have listed all objects. */
   async start(): Promise<void> {
     for (const informer of this.#informers.values()) informer.start();
     this.#freshness.start();
+    this.#heartbeat.start();
     await Promise.all(this.#informers.values().map((informer) => informer.whenSynced()));
   }
 
   async stop(): Promise<void> {
+    this.#heartbeat.stop();
     await Promise.all([this.#freshness, ...this.#informers.values()].map((each) => each.stop()));
   }
 
@@ -99,7 +104,7 @@ export class LiveSnapshot {
 
   /** Whether the API server answers. If not, the snapshot may be out of date. */
   get isConnected(): boolean {
-    return this.#freshness.fresh;
+    return this.#freshness.fresh && this.#heartbeat.isAlive;
   }
 
   /** Returns the objects that the informers have now, without a request to the API server. */

@@ -119,6 +119,13 @@ export class LivePage {
     await this.evaluate(`${query(selector)}.click()`);
   }
 
+  /** Loads the page again, and waits until it has drawn a report. */
+  async reload(): Promise<void> {
+    await this.evaluate('document.body.id = "former"');
+    await this.#browser.send("Page.reload");
+    await this.waitFor("body:not(#former) .headline");
+  }
+
   /** Presses and releases a key. */
   async press(key: keyof typeof KEY_CODES): Promise<void> {
     const event = { key, windowsVirtualKeyCode: KEY_CODES[key] };

@@ -122,13 +122,21 @@ describe.skipIf(reason !== undefined)(
       expect(await page.count(".stale")).toBe(0);
     }
 
-    test("follows a restart of the API server, and a plugin that hangs or stops", async () => {
+    test("follows an API server, an etcd, and a plugin that hang or stop", async () => {
       logIn(server.token);
       const page = await open();
       await server.stopServer();
       await expectOffline(page, "The API server doesn't answer");
       await server.startServer();
       await expectLive(page, "restarted");
+
+      await server.pauseEtcd();
+      onTestFinished(() => server.resumeEtcd());
+      await expectOffline(page, "The API server doesn't answer");
+      await page.reload();
+      await expectOffline(page, "The API server doesn't answer");
+      server.resumeEtcd();
+      await expectLive(page, "stored");
 
       page.plugin?.kill("SIGSTOP");
       // This limit is far above the promised 10 seconds, and below the timeout of a request.
