@@ -7,7 +7,7 @@ import { pods } from "../../lib/kube/objects.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 
 /** Time between two reads. They overlap, so a slow API server answers as often as a fast one. */
-const INTERVAL_MS = 1_500;
+const INTERVAL_MS = 1_000;
 /** The longest time without an answer. With the page's own delay, it must stay below 10 seconds. */
 const SILENCE_MS = 8_500;
 /** A read ends after this time, which limits how many wait at once. */

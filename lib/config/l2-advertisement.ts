@@ -48,7 +48,7 @@ export function readL2Advertisement(
   return {
     name: object.name,
     ...(unknownPools.length > 0 && { unknownPools }),
-    pools: readPools(field, pools),
+    ...readPools(field, pools),
     nodeSelectors: readSelectors(field("nodeSelectors"), "nodeSelectors"),
     serviceSelectors: readSelectors(field("serviceSelectors"), "serviceSelectors"),
     // Duplicate names of interfaces are harmless.
@@ -61,13 +61,19 @@ export function readL2Advertisement(
  * The sorted names of the pools that an advertisement includes: by name and by label, or all if
  * both lists are empty. Names of missing pools are ignored, because they can be created later.
  */
-export function readPools(field: Fields, pools: readonly SelectablePool[]): string[] {
+export function readPools(
+  field: Fields,
+  pools: readonly SelectablePool[],
+): Pick<L2Advertisement, "pools" | "selectsNoPool"> {
   const names = readUniqueStrings(field("ipAddressPools"), "ipAddressPools");
   const selectors = readSelectors(field("ipAddressPoolSelectors"), "ipAddressPoolSelectors");
   const named = names.filter((name) => poolsByName(pools).has(name));
   const isOnlyByName = names.length > 0 && selectors.length === 0;
   const selected = isOnlyByName ? [] : pools.filter(({ labels }) => matchesAny(selectors, labels));
-  return [...new Set([...named, ...selected.map(({ name }) => name)])].sort();
+  return {
+    pools: [...new Set([...named, ...selected.map(({ name }) => name)])].sort(),
+    ...(selectors.length > 0 && selected.length === 0 && { selectsNoPool: true }),
+  };
 }
 
 function readPreferredNodes(field: Field): PreferredNodes[] {

@@ -82,7 +82,7 @@ describe("the outcome of a Service", () => {
       { ...BGP, bgpPeers: [resource("router", { ...ROUTER, peerAddress: "fd00::1" })] },
     ],
     [
-      "no BGPPeer for it selects such a node",
+      'the nodeSelectors of BGPPeer "router" match no node',
       {
         ...BGP,
         bgpPeers: [resource("router", { ...ROUTER, nodeSelectors: [{ matchLabels: { a: "b" } }] })],

@@ -4,6 +4,8 @@
  */
 
 import { isError, type Problem } from "../../../lib/diagnosis/problem.ts";
+import { reachabilityOf } from "../../../lib/diagnosis/reachability/reachability.ts";
+import type { SelectingResource } from "../../../lib/diagnosis/reachability/unmatched-selectors.ts";
 import { announcementsOf } from "../../../lib/placement/bgp-routes.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
@@ -125,11 +127,29 @@ function causeFinder(
   return (problem) => {
     if (isExplainedBy(problem, view.downNodes)) return only(["NodeDown"]);
     if (isExplainedBy(problem, view.cluster.parts.notReady)) return only(["NodeNotReady"]);
+    const unmatched = unmatchedSelectorOf(problem, view);
+    if (unmatched !== undefined) {
+      return candidates.find(
+        ({ reason, subject: { kind, name } }) =>
+          reason === "NoNodeSelected" && kind === unmatched.kind && name === unmatched.name,
+      );
+    }
     if (problem.reason === "NoEligibleNode") {
       return candidates.find((each) => keepsUnannounced(each, problem, view));
     }
     return problem.subject.kind === "Service" ? only(CAUSES.get(problem.reason)) : undefined;
   };
+}
+
+/** The resource whose nodeSelectors cause a Service's problem, because they match no node. */
+function unmatchedSelectorOf(
+  { reason, subject }: Problem,
+  view: ClusterView,
+): SelectingResource | undefined {
+  if (reason !== "NoEligibleNode" && reason !== "NoBgpSession") return undefined;
+  const entry = view.services.get(`${subject.namespace}/${subject.name}`);
+  const result = entry && reachabilityOf(entry, view.cluster);
+  return result?.kind === "unreachable" ? result.selectsNoNode : undefined;
 }
 
 /**

@@ -74,10 +74,7 @@ describe("a Service that no node announces", () => {
       {
         l2Advertisements: [resource("layer2", { nodeSelectors: [{ matchLabels: { rack: "a" } }] })],
       },
-      new RegExp(
-        "^NoEligibleNode: .*no advertisement of this Service selects the nodes node1, node2, " +
-          "and node3",
-      ),
+      /^NoEligibleNode: .*the nodeSelectors of L2Advertisement "layer2" match no node/,
     ],
     [
       "every node has the label that excludes it",
@@ -299,9 +296,11 @@ describe("commands", () => {
   test("create no advertisement that bypasses the interfaces or the protocol of the others", () => {
     const other = { ipAddressPoolSelectors: [{ matchLabels: { no: "match" } }] };
     const limited = resource("limited", { ...other, interfaces: ["eth1"] });
-    expect(commandFor({ l2Advertisements: [limited] })).toBeUndefined();
+    expect(commandFor({ l2Advertisements: [limited] })).toMatch(/^kubectl get /);
     const bgpAdvertisements = [resource("routed", other)];
-    expect(commandFor({ l2Advertisements: [], bgpAdvertisements })).toBeUndefined();
+    expect(commandFor({ l2Advertisements: [], bgpAdvertisements })).toMatch(/^kubectl get /);
+    const elsewhere = [resource("routed", { ipAddressPools: ["other"] })];
+    expect(commandFor({ l2Advertisements: [], bgpAdvertisements: elsewhere })).toBeUndefined();
   });
 
   test("only show the label that excludes every node, even if it's empty", () => {

@@ -31,6 +31,8 @@ export interface BgpAdvertisement {
   readonly name: string;
   /** Names of the pools to announce, sorted. They exist in the same configuration. */
   readonly pools: readonly string[];
+  /** Set if it has `ipAddressPoolSelectors`, and they match no pool. */
+  readonly selectsNoPool?: true;
   /** Names of the BGPPeers that get the routes. An empty list means every peer. */
   readonly peers: readonly string[];
   /** Length of the announced prefixes, by family: 1 to 32, 0 to 128. */
@@ -105,7 +107,7 @@ export function readBgpAdvertisement(
   }
   return {
     name: object.name,
-    pools,
+    ...pools,
     peers: readUniqueStrings(field("peers"), "peers"),
     aggregationLength,
     localPref: readUpTo(MAX_LOCAL_PREF, field("localPref"), "local preference"),

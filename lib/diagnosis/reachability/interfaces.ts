@@ -4,11 +4,12 @@ import { matchesAny } from "../../config/label-selector.ts";
 import { isIpv6, rangeContains, tryParseIpAddress } from "../../net/ip-address.ts";
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import { advertisementsFor } from "../../placement/service-pool.ts";
-import { shell } from "../../shell-command.ts";
+import { shell, type ShellCommand } from "../../shell-command.ts";
 import { subnetsOf } from "../../status/reported-subnets.ts";
 import type { ReportedInterface } from "../../status/speaker-status.ts";
 import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import type { Explanation } from "../explanation.ts";
 import type { ServiceWithLeader } from "./connection-result.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import { poolOfService } from "./service-state.ts";
@@ -32,6 +33,36 @@ export function explainInterfaces(
     if (node !== undefined) return explainNoInterface({ node, address }, info, cluster);
   }
   return undefined;
+}
+
+/**
+ * Explains that the leader may announce only on interfaces outside of the VIP's network, while
+ * another one is inside. Such a setup can work, so ask only for the cause of a failure.
+ */
+export function explainWrongInterface(
+  { info, leader: { node, test } }: ServiceWithLeader,
+  cluster: ClusterInfo,
+): Omit<Explanation, "reason"> | undefined {
+  const address = test?.address ?? info.ingress[0] ?? "";
+  const advertisements = limitingAdvertisements(node, info, cluster);
+  const allowed = new Set(advertisements.flatMap(({ interfaces }) => interfaces));
+  const { interfaces = [] } = cluster.reports.byNode.get(node) ?? {};
+  const right = inSubnetOf(address, interfaces).map(({ name }) => name);
+  const [first] = advertisements;
+  if (first === undefined || right.length === 0 || right.some((name) => allowed.has(name))) {
+    return undefined;
+  }
+  const described = interfaces
+    .filter(({ name }) => allowed.has(name))
+    .map(({ name, addresses = [] }) => `${name} (${addresses[0] ?? "no address"})`);
+  const used = listOf(described.length > 0 ? described : [...allowed]);
+  return {
+    message:
+      `L2Advertisement "${first.name}" lets ${node} announce ${address} only on ${used}, ` +
+      `but that IP is in the network of ${listOf(right)}.`,
+    nextStep: "Name the interface of the VIP's network in spec.interfaces, or remove that field.",
+    command: editAdvertisement(first, cluster),
+  };
 }
 
 /** Finds an address that the leader can't announce, although it announces the other one. */
@@ -111,9 +142,12 @@ function explainNoInterface(
     `${node} should announce ${address}, but can use none of the interfaces in the ` +
       `L2Advertisement: ${names}.`,
     `Correct the interfaces, or check that one of them ${check}`,
-    shell`kubectl edit l2advertisements.metallb.io ${advertisements[0].name}
-      --namespace ${cluster.parts.namespace}`,
+    editAdvertisement(advertisements[0], cluster),
   );
+}
+
+function editAdvertisement({ name }: L2Advertisement, { parts }: ClusterInfo): ShellCommand {
+  return shell`kubectl edit l2advertisements.metallb.io ${name} --namespace ${parts.namespace}`;
 }
 
 /** The Service's L2Advertisements for the node. Empty if one of them allows all interfaces. */

@@ -1,15 +1,18 @@
 /**
- * Diagnoses Services that share an IP and have `externalTrafficPolicy: Local`. If their pods are on
- * different nodes, the IP's traffic can go to a node that has no pod of one of the Services.
+ * Diagnoses an IP that several applications share with `externalTrafficPolicy: Local`, as Services
+ * of their own or as ports of one Service. If their pods are on different nodes, the IP's traffic
+ * can go to a node that has no pod of one of them.
  */
 
-import { servesOn } from "../../placement/endpoints.ts";
+import { familyOf } from "../../net/ip-address.ts";
+import { inFamily, servesOn } from "../../placement/endpoints.ts";
 import { servingPenaltiesOf } from "../../placement/serving-penalty.ts";
 import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { sentRoutes } from "./bgp.ts";
+import { describeServicePorts } from "./connection-result.ts";
 import { type Unreachable, unreachable } from "./result.ts";
-import type { ServiceState } from "./service-state.ts";
+import { listSlices, type ServiceState } from "./service-state.ts";
 
 /**
  * Explains that the traffic of a shared IP goes to a node without a pod of this Service. Undefined
@@ -37,6 +40,37 @@ export function explainSharedAddress(
   }
   const fault = explainMissingPod(first.nodes.slice(0, 1), first.ip ?? "", info);
   return { ...fault, extent: failing.length < paths.length ? "degraded" : undefined };
+}
+
+/** Explains that a node gets the traffic of a port that only pods on other nodes have. */
+export function explainUnservedPorts(
+  { info, serving, leader, routes }: ServiceState,
+  cluster: ClusterInfo,
+): Unreachable | undefined {
+  for (const ip of info.ingress.filter((each) => each !== undefined)) {
+    const { nodes: withReadyPod, portGroups = [] } = inFamily(familyOf(ip), serving);
+    if (portGroups.length < 2) continue;
+    const senders = info.sharesAddress
+      ? preferredByRouters(ip, cluster)
+      : sentRoutes(routes, [ip], cluster).map(({ node }) => node);
+    const receivers = [...new Set([leader?.node ?? [], senders].flat())].filter(
+      (node) => withReadyPod.has(node) && !cluster.parts.notReady.has(node),
+    );
+    for (const { ports, serving: ofPorts } of portGroups) {
+      const lacking = receivers.filter((node) => !servesOn(node, ofPorts)).toSorted();
+      if (lacking.length === 0) continue;
+      const fault = unreachable(
+        "NoPodOnLeader",
+        `The traffic of ${ip} arrives at ${listOf(lacking)}, where no ready pod has the ` +
+          `targetPort of ${describeServicePorts(ports)}, and the externalTrafficPolicy is Local.`,
+        "Unless a rollout is adding that port, give each application a Service and an IP of its " +
+          "own, or run pods for all ports on the same nodes.",
+        listSlices(info),
+      );
+      return { ...fault, extent: "degraded" };
+    }
+  }
+  return undefined;
 }
 
 /** Explains that these nodes get the traffic of an IP, but have no pod of the Service. */

@@ -6,6 +6,7 @@ import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
 import type { Explanation } from "../explanation.ts";
+import { selectingNoPool } from "./unmatched-selectors.ts";
 
 /**
  * Returns advice on how to announce a pool that no advertisement includes. It comes with a command
@@ -13,8 +14,14 @@ import type { Explanation } from "../explanation.ts";
  */
 export function advertisementAdvice(
   pool: string,
-  { parts: { namespace, config, bgp } }: ClusterInfo,
+  cluster: ClusterInfo,
 ): Pick<Explanation, "nextStep" | "command"> {
+  const { namespace, config, bgp } = cluster.parts;
+  const unmatched = selectingNoPool(cluster);
+  if (unmatched !== undefined) {
+    const { clause, nextStep, command } = unmatched;
+    return { nextStep: `Probably that's because ${clause}. ${nextStep}`, command };
+  }
   const unknownNames = config.l2Advertisements.flatMap(({ name, unknownPools = [] }) =>
     unknownPools.map((unknown) => `${quoteMistyped(unknown)} in L2Advertisement "${name}"`),
   );

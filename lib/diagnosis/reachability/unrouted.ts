@@ -15,6 +15,7 @@ import { explainMissingFamily, explainUnsent, listSessions } from "./bgp.ts";
 import { describeKeptRoutes, keptRouteTimes } from "./kept-routes.ts";
 import { type Unreachable, unreachable, unreported } from "./result.ts";
 import { describeAddresses, type ServiceState } from "./service-state.ts";
+import { selectingNoNode, withKind } from "./unmatched-selectors.ts";
 
 const OR_REFUSED = "If so, look for updatesFailing in the speakers' logs.";
 
@@ -108,6 +109,13 @@ function explainPeers(
   if (named.length > 0 && !named.some((peer) => reaches(peer, { peers: [] }, family))) {
     const names = named.map(({ name }) => name);
     return explainMissingFamily(ip, names, namespace);
+  }
+  const unmatched = selectingNoNode(withKind("BGPPeer", named), cluster);
+  if (unmatched !== undefined) {
+    const { resource, clause, nextStep, command } = unmatched;
+    const message = `No router gets a route to ${ip}, because ${clause}.`;
+    const fault = unreachable("NoBgpSession", message, nextStep, command);
+    return { ...fault, lacksPeer: true, selectsNoNode: resource };
   }
   const missing = [...new Set(all.flatMap((each) => each.peers))];
   const why = (): string => {
