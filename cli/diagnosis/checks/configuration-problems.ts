@@ -6,7 +6,8 @@ import { shell } from "../../../lib/shell-command.ts";
 import { fieldsOf, textOf } from "../../../lib/status/parse-statuses.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-const EFFECT = "Herald skips what is invalid, and applies the rest.";
+const EFFECT =
+  "Herald applies the rest, and keeps the last valid version, if any, until its pods restart.";
 
 /**
  * Returns one error for each invalid resource. If all resources are valid, returns the errors that

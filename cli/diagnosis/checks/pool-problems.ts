@@ -19,6 +19,7 @@ import { describePoolWarning } from "../../../lib/status/network-faults.ts";
 import { poolReport, type PoolReport, type PoolUse } from "../reports/pool-report.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
+import { invalidAdvertisementOf } from "../view/invalid-resources.ts";
 
 /**
  * Warns if there is no pool, if a pool is full, has a CIDR with host bits, or overlaps a network of
@@ -33,6 +34,8 @@ export function poolProblems(
   const { config } = cluster.parts;
   if (pools.length === 0) return [withoutPools(namespace)];
   const networks = { nodes, serviceCidrs };
+  // The speakers can still use the last valid version of an invalid one, which only they know.
+  const knowsAdvertisements = invalidAdvertisementOf(view) === undefined;
   return pools.flatMap((resource): Problem[] => {
     const pool = poolReport(resource, view);
     const subject = { kind: "IPAddressPool", namespace, name: pool.name };
@@ -72,7 +75,7 @@ export function poolProblems(
         command: edit,
       });
     }
-    if (pool.l2Advertisements.length + pool.bgpAdvertisements.length === 0) {
+    if (pool.l2Advertisements.length + pool.bgpAdvertisements.length === 0 && knowsAdvertisements) {
       const { name } = pool;
       problems.push({
         severity: "warning",

@@ -6,6 +6,7 @@
 import { withoutSpeakerOn } from "../serving/drain-stages.ts";
 import { Outcomes } from "../serving/outcomes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
+import { isElectionUnknown } from "../view/invalid-resources.ts";
 
 /** The nodes that can take over a Service's VIP from its layer 2 leader. */
 export interface BackupReport {
@@ -13,6 +14,8 @@ export interface BackupReport {
   readonly next?: string;
   /** All other nodes that can take over now, sorted by name. */
   readonly others: readonly string[];
+  /** Set if there is no `next` only as far as the valid resources show. */
+  readonly isUnknown?: true;
 }
 
 /** Returns the backups of a Service ("namespace/name"). Undefined if no node leads it. */
@@ -24,5 +27,6 @@ export function backupOf(service: string, view: ClusterView): BackupReport | und
   // If the IP is shared, some of its candidates may be unable to serve this Service.
   const own = new Set(view.table.announcementOf(service)?.candidates.map(({ node }) => node));
   const others = outcomes.electionOf(service)?.contenders.filter((node) => own.has(node)) ?? [];
-  return { ...(next !== undefined && { next }), others };
+  if (next !== undefined) return { next, others };
+  return { others, ...(isElectionUnknown(view) && { isUnknown: true }) };
 }

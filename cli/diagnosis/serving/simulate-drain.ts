@@ -169,7 +169,7 @@ function unexplainedLossBy({ node, now, evicted }: Drain, entry: ServiceEntry): 
   const message =
     leader === undefined
       ? describeLastNode(node, false)
-      : "The present configuration lets no other node take over. Run 'kubectl herald doctor'.";
+      : "No valid resource shows that another node can take over. Run 'kubectl herald doctor'.";
   return { failure: "NoAdvertisement", message };
 }
 

@@ -11,6 +11,7 @@ import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
 import { leaderStatus } from "../../../lib/status/parse-statuses.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
+import { invalidAdvertisementOf } from "../view/invalid-resources.ts";
 
 /** A problem together with the problems that it causes. Its severity is the worst of them all. */
 export interface Finding extends Problem {
@@ -95,6 +96,10 @@ function causeFinder(
     const [first, second] = candidates.filter(({ reason }) => reasons.includes(reason));
     return second === undefined ? first : undefined;
   };
+  const about = ({ kind, name }: Problem["subject"], wanted: string): Problem | undefined =>
+    candidates.find(
+      ({ reason, subject }) => reason === wanted && subject.kind === kind && subject.name === name,
+    );
   const slices = Map.groupBy(view.snapshot.endpointSlices, serviceKeyOfSlice);
 
   const statuses = Map.groupBy(view.snapshot.l2Statuses.map(leaderStatus), (each) => each.service);
@@ -128,12 +133,9 @@ function causeFinder(
     if (isExplainedBy(problem, view.downNodes)) return only(["NodeDown"]);
     if (isExplainedBy(problem, view.cluster.parts.notReady)) return only(["NodeNotReady"]);
     const unmatched = unmatchedSelectorOf(problem, view);
-    if (unmatched !== undefined) {
-      return candidates.find(
-        ({ reason, subject: { kind, name } }) =>
-          reason === "NoNodeSelected" && kind === unmatched.kind && name === unmatched.name,
-      );
-    }
+    if (unmatched !== undefined) return about(unmatched, "NoNodeSelected");
+    const invalid = problem.reason === "NoAdvertisement" ? invalidAdvertisementOf(view) : undefined;
+    if (invalid !== undefined) return about(invalid, "ConfigurationError");
     if (problem.reason === "NoEligibleNode") {
       return candidates.find((each) => keepsUnannounced(each, problem, view));
     }

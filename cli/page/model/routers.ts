@@ -37,9 +37,14 @@ export function routersOf(parts: ClusterParts, down: ReadonlySet<string>): Route
   ];
   const sessions = Map.groupBy(all, ({ peer, vrf }) => nameOf(peer, vrf));
   const names = new Set([...peers.keys(), ...sessions.keys()]);
+  // A session can outlast the valid version of its BGPPeer.
+  const peerNamesOf = (name: string): string[] =>
+    peers.get(name)?.map((peer) => peer.name) ?? [
+      ...new Set(sessions.get(name)?.map(({ bgpPeer }) => bgpPeer)),
+    ];
   return [...names].sort(compareNaturally).map((name) => ({
     name,
-    peers: (peers.get(name) ?? []).map((peer) => peer.name),
+    peers: peerNamesOf(name),
     asn: peers.get(name)?.[0]?.peerAsn.toString(),
     sessions: (sessions.get(name) ?? []).toSorted((a, b) => compareNaturally(a.node, b.node)),
   }));

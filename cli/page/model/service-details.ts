@@ -6,7 +6,7 @@
 import { splitKey } from "../../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
-import { backupOf } from "../../diagnosis/reports/backup-report.ts";
+import { backupOf, type BackupReport } from "../../diagnosis/reports/backup-report.ts";
 import { problemsOfService } from "../../diagnosis/reports/problems-of-service.ts";
 import { serviceReport, type ServiceReport } from "../../diagnosis/reports/service-report.ts";
 import { reportOf } from "../../diagnosis/summary/cluster-report.ts";
@@ -25,8 +25,8 @@ export interface ServiceDetails extends ServiceReport {
    */
   readonly isLocal: boolean;
   readonly pods: readonly PodEndpoint[];
-  /** The node that takes over if the leader fails. */
-  readonly backup?: string;
+  /** The nodes that take over if the leader fails. */
+  readonly backup?: BackupReport;
   /** Explains the Service in a terminal. */
   readonly command?: ShellCommand;
 }
@@ -46,7 +46,7 @@ export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetail
   const entry = view.services.get(name);
   if (entry === undefined) return undefined;
   const service = splitKey(name);
-  const backup = backupOf(name, view)?.next;
+  const backup = backupOf(name, view);
   return {
     ...serviceReport(entry, view),
     problems: findingsOf(problemsOfService(name, reportOf(view).problems, view), view),

@@ -27,8 +27,10 @@ export function anchorOf(kind: "router" | "node" | "pods", name: string): string
 }
 
 /** Whether an L2Advertisement includes any pool, so that the map shows the local network. */
-export function usesLayer2({ pools }: PageReport): boolean {
-  return pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
+export function usesLayer2({ pools, services }: PageReport): boolean {
+  // The speakers can announce by the last valid version of an L2Advertisement.
+  const hasLeader = services.some(({ leader }) => leader !== undefined);
+  return hasLeader || pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
 }
 
 /**

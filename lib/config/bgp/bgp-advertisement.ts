@@ -183,7 +183,7 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
     } else if (names !== undefined && !looksLikeValue(text)) {
       element.errors.addConflict(
         element.path,
-        `unknown community ${quoteMistyped(text)}: no Community defines this name`,
+        `unknown community ${quoteMistyped(text)}: no valid Community defines this name`,
       );
     }
   }

@@ -184,7 +184,9 @@ function checkPeers(
     resolveConflicts: (peer, errors, others) => {
       const { bfdProfile } = peer;
       const lacksProfile = bfdProfile !== undefined && isUnknownProfile(bfdProfile);
-      if (lacksProfile) {
+      // An invalid profile has an error of its own.
+      const exists = resources.bfdProfiles?.some(({ metadata }) => metadata.name === bfdProfile);
+      if (lacksProfile && exists !== true) {
         errors.addConflict("spec.bfdProfile", `unknown BFDProfile ${quoteMistyped(bfdProfile)}`);
       }
       const unique = unlessDuplicate(peer, errors, others, shareANode);

@@ -132,6 +132,13 @@ function SourceHops({ details, report }: PanelProps): JSX.Element {
   );
 }
 
+function describeBackup(backup: ServiceDetails["backup"]): string {
+  if (backup?.next !== undefined) return `If it fails, ${backup.next} takes over.`;
+  return backup?.isUnknown
+    ? "Its backup is unknown, because a resource has an error."
+    : "No other node can take over.";
+}
+
 function Nodes({ service, details: { layer2, backup } }: PanelProps): JSX.Element {
   const routed = service.bgpNodes;
   const [shown, more] = useShowMore(routed, 6);
@@ -145,10 +152,7 @@ function Nodes({ service, details: { layer2, backup } }: PanelProps): JSX.Elemen
       {layer2 !== undefined && (
         <p>
           Leader{layer2.since !== "" && " since "}
-          <Time at={layer2.since} />. {layer2.why}{" "}
-          {backup === undefined
-            ? "No other node can take over."
-            : `If it fails, ${backup} takes over.`}
+          <Time at={layer2.since} />. {layer2.why} {describeBackup(backup)}
         </p>
       )}
       {layer2?.drainsThrough !== undefined && (
