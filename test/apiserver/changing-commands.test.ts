@@ -119,6 +119,35 @@ test.each([
   expect(await shell.run(read)).toBe(to);
 });
 
+test.each([
+  ["upgrade-and-uninstall.md", "Uninstall", "metallb.io/AddressAssigned example.org/Other"],
+  ["migrate-from-metallb.md", "Remove Herald's conditions", "example.org/Other"],
+])("%s leaves no Service that says Reachable", async (page, heading, left) => {
+  const types = ["metallb.io/AddressAssigned", "metallb.io/Announced", "example.org/Other"];
+  const lastTransitionTime = "2026-01-01T00:00:00Z";
+  const conditions = types.map((type) => ({
+    type,
+    status: "True",
+    reason: "Some",
+    message: "",
+    lastTransitionTime,
+  }));
+  const status = { conditions, loadBalancer: { ingress: [{ ip: "192.0.2.7" }] } };
+  const spec = { type: "LoadBalancer", ports: [{ port: 80 }] };
+  await create([{ apiVersion: "v1", kind: "Service", metadata: { name: "left" }, spec, status }]);
+  const guide = new PageCommands(shell, `docs/guides/${page}`);
+  onTestFinished(() => guide.close());
+
+  await guide.run(heading, (step) =>
+    step.includes("crds") ? "" : step.replace(/^helm .* &&$/m, ""),
+  );
+  const fields = "{..status.loadBalancer.ingress[*].ip} {..status.conditions[*].type}";
+  expect(await shell.run(`kubectl get services left kubernetes -o 'jsonpath=${fields}'`)).toBe(
+    `192.0.2.7 ${left}`,
+  );
+  await shell.run("kubectl delete service left");
+});
+
 /** Creates or updates the objects, and then their statuses. */
 async function create(objects: readonly object[]): Promise<void> {
   const apply = "kubectl apply --server-side --force-conflicts --validate=false --filename -";
