@@ -21,6 +21,22 @@ export function bookmark(element: HTMLElement): () => void {
   };
 }
 
+/**
+ * Remembers the items beside a button that changes their number. The returned function gives the
+ * first new one the focus, or else keeps the button in view.
+ */
+export function followNewItems(button: HTMLElement): () => void {
+  const list = (): HTMLElement[] => [
+    ...(button.parentElement?.querySelectorAll<HTMLElement>("button, summary") ?? []),
+  ];
+  const known = new Set(list());
+  return () => {
+    const target = list().find((each) => !known.has(each)) ?? button;
+    target.focus({ preventScroll: true });
+    target.scrollIntoView({ block: "nearest" });
+  };
+}
+
 /** From now on, restores the focus whenever a change of the page drops it. */
 export function keepFocus(): void {
   let restore: (() => void) | undefined;

@@ -18,12 +18,15 @@ interface TopBarProps {
   readonly cluster: string;
   readonly server: string;
   readonly query: string;
+  /** How many objects the search has found. Undefined without a search. */
+  readonly hits: number | undefined;
   readonly onQuery: (query: string) => void;
   readonly onEnter: () => void;
 }
 
 /** The bar with the cluster's name and server, the search field, and whether the page is live. */
-export function TopBar({ cluster, server, query, onQuery, onEnter }: TopBarProps): JSX.Element {
+export function TopBar(props: TopBarProps): JSX.Element {
+  const { cluster, server, query, hits, onQuery, onEnter } = props;
   const isLive = useContext(OfflineContext) === undefined;
   const input = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
@@ -67,6 +70,7 @@ export function TopBar({ cluster, server, query, onQuery, onEnter }: TopBarProps
           onInput={({ currentTarget }) => onQuery(currentTarget.value)}
           onKeyDown={onKeyDown}
         />
+        <output>{hits === undefined ? "" : countOf(hits, "result")}</output>
         <kbd aria-hidden="true">/</kbd>
       </label>
       <span class={`state ${isLive ? "good" : "error"}`}>{isLive ? "Live" : "Offline"}</span>

@@ -1,7 +1,8 @@
 /** Building blocks that all parts of the page share. */
 import { type ComponentChildren, createContext, type JSX } from "preact";
-import { useContext, useEffect, useState } from "preact/hooks";
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Offline } from "../model/page-report.ts";
+import { followNewItems } from "./focus.ts";
 import { SelectContext, type Selection } from "./selection.ts";
 
 /** The Preact context that says why the page isn't live. Undefined while it is. */
@@ -33,13 +34,15 @@ const MORE = 100;
 
 /**
  * A hook that shortens a long list. Returns the items to show, at first `count` of them, and a
- * "Show more" button if there are more. At the end it reads "Show fewer", so it keeps the focus.
+ * "Show more" button if there are more. At the end it reads "Show fewer".
  */
 export function useShowMore<T>(
   items: readonly T[],
   count: number,
 ): [readonly T[], ComponentChildren] {
   const [limit, setLimit] = useState(count);
+  const moveFocus = useRef<() => void>(undefined);
+  useLayoutEffect(() => moveFocus.current?.(), [limit]);
   const hidden = items.length - limit;
   const showMore =
     hidden > MORE ? `Show ${MORE} more of ${formatCount(hidden)}` : `Show ${hidden} more`;
@@ -47,7 +50,10 @@ export function useShowMore<T>(
     <button
       type="button"
       class="link more"
-      onClick={() => setLimit(hidden > 0 ? limit + MORE : count)}
+      onClick={({ currentTarget }) => {
+        moveFocus.current = followNewItems(currentTarget);
+        setLimit(hidden > 0 ? limit + MORE : count);
+      }}
     >
       {hidden > 0 ? showMore : "Show fewer"}
     </button>

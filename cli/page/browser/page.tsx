@@ -1,8 +1,8 @@
 /** The live page: a map of the cluster, with its problems, failovers, pools, and Services. */
 import { type JSX, render } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import type { PageReport } from "../model/page-report.ts";
-import { search } from "../model/search.ts";
+import { search, type Subject } from "../model/search.ts";
 import { AdviceCard } from "./advice.tsx";
 import { Details } from "./details/details.tsx";
 import { keepFocus } from "./focus.ts";
@@ -16,6 +16,9 @@ import { SelectContext, useSelection } from "./selection.ts";
 import { useReport, useServiceDetails } from "./server.ts";
 import { Services } from "./services.tsx";
 import { Timeline } from "./timeline.tsx";
+
+/** Where the search outlasts a reload, as the open panel does. */
+const QUERY_KEY = "query";
 
 function Page(): JSX.Element {
   const { report, offline } = useReport();
@@ -36,7 +39,12 @@ function Page(): JSX.Element {
 }
 
 function Dashboard({ report }: { readonly report: PageReport }): JSX.Element {
-  const [{ query, isPartial }, setSearch] = useState({ query: "", isPartial: false });
+  const [{ query, isPartial }, setSearch] = useState(() => ({
+    query: sessionStorage.getItem(QUERY_KEY) ?? "",
+    isPartial: false,
+  }));
+  useEffect(() => sessionStorage.setItem(QUERY_KEY, query), [query]);
+  const isSearching = query.trim() !== "";
   const [selection, select] = useSelection();
   const partial = useMemo(() => search(report, query, true), [report, query]);
   const exact = useMemo(() => search(report, query), [report, query]);
@@ -45,6 +53,11 @@ function Dashboard({ report }: { readonly report: PageReport }): JSX.Element {
     selection?.kind === "Service" ? selection.name : undefined,
     report,
   );
+  const isPathFound = found.services.some(({ name }) => name === path?.service);
+  const openHit = (): void => {
+    if (found.hits.length === 1) select(found.hits[0]);
+    else focusFirstHit(found.hits);
+  };
   return (
     <SelectContext value={select}>
       <TopBar
@@ -52,12 +65,18 @@ function Dashboard({ report }: { readonly report: PageReport }): JSX.Element {
         server={report.server}
         query={query}
         onQuery={(text) => setSearch({ query: text, isPartial: false })}
-        onEnter={() => found.onlyHit && select(found.onlyHit)}
+        hits={isSearching ? found.hits.length || found.services.length : undefined}
+        onEnter={openHit}
       />
       <Headline report={report} />
-      <main>
+      <main class={isSearching ? "is-searching" : ""}>
         <div class="center">
-          <ClusterMap report={report} found={found} selection={selection} path={path} />
+          <ClusterMap
+            report={report}
+            found={found}
+            selection={selection}
+            path={isPathFound ? path : undefined}
+          />
           <Services
             services={found.services}
             total={report.services.length}
@@ -78,6 +97,17 @@ function Dashboard({ report }: { readonly report: PageReport }): JSX.Element {
       </main>
     </SelectContext>
   );
+}
+
+/** Moves the focus to where the user can choose among several hits. */
+function focusFirstHit([first]: readonly Subject[]): void {
+  if (first === undefined) return;
+  const selectors = {
+    Service: ".services tbody .link",
+    Node: ".node-name",
+    Router: "[data-router]",
+  };
+  document.querySelector<HTMLElement>(selectors[first.kind])?.focus();
 }
 
 keepFocus();

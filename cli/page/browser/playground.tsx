@@ -3,7 +3,7 @@
  * node, and the chart of a client's requests.
  */
 import type { JSX } from "preact";
-import { useContext, useState } from "preact/hooks";
+import { useContext, useEffect, useState } from "preact/hooks";
 import type { MapNode } from "../model/page-report.ts";
 import type { RequestBucket } from "../model/playground.ts";
 import { BAR_MS, barsOf, outagesToLabel, middleOf, outagesOf, totalOf } from "../model/requests.ts";
@@ -11,20 +11,34 @@ import { Icon } from "./icons.tsx";
 import { Card, formatCount, OfflineContext } from "./layout.tsx";
 import { setPower, useRequests } from "./server.ts";
 
+/** The longest wait for the report that shows a plug's new state. */
+const REPORT_MS = 5_000;
+
 /** The button that turns the power of a node off or on. */
 export function Plug({ node: { name, isUnplugged } }: { readonly node: MapNode }): JSX.Element {
-  /** The button's text while the node is being stopped or started. */
-  const [progress, setProgress] = useState<string>();
-  const isBusy = progress !== undefined;
+  /** The last click, until the report shows its effect, which can be after the response. */
+  const [click, setClick] = useState<{ readonly unplugs: boolean; readonly isDone: boolean }>();
+  useEffect(() => {
+    if (click?.isDone !== true) return undefined;
+    const timer = setTimeout(setClick, click.unplugs === isUnplugged ? 0 : REPORT_MS, undefined);
+    return () => clearTimeout(timer);
+  }, [click, isUnplugged]);
+  const isBusy = click !== undefined;
+  const progress = click?.unplugs === true ? "Pulling..." : "Starting...";
   const action = isUnplugged ? "Plug it in" : "Pull the plug";
   const [failure, setFailure] = useState<string>();
   const toggle = (): void => {
     if (isBusy) return;
-    setProgress(isUnplugged ? "Starting..." : "Pulling...");
+    const unplugs = !isUnplugged;
+    setClick({ unplugs, isDone: false });
     setFailure(undefined);
-    setPower(name, isUnplugged)
-      .catch((error: Error) => setFailure(error.message))
-      .finally(() => setProgress(undefined));
+    setPower(name, isUnplugged).then(
+      () => setClick({ unplugs, isDone: true }),
+      (error: Error) => {
+        setFailure(error.message);
+        setClick(undefined);
+      },
+    );
   };
   return (
     <div class="plug">

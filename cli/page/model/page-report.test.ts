@@ -151,3 +151,14 @@ test.each([
   expect(found.services.map(({ name }) => name)).toEqual(services);
   expect(found.nodes.map(({ name }) => name)).toEqual(nodes);
 });
+
+test.each([
+  "192.168.8.1:80",
+  "http://192.168.8.1/",
+  "https://192.168.8.1:8443/login?next=/",
+  "web.default",
+  "web.default.svc.cluster.local:80",
+  "svc/web",
+])("finds a Service by %s", (query) => {
+  expect(search(reportOf(healthy), query).hits).toEqual([{ kind: "Service", name: "default/web" }]);
+});

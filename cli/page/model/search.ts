@@ -15,8 +15,8 @@ export interface Subject {
 
 /** The part of the cluster that matches a search. */
 export interface Found extends Pick<PageReport, "services" | "nodes"> {
-  /** The one object that the search means. Undefined if there are several, or none. */
-  readonly onlyHit: Subject | undefined;
+  /** The objects that the search means, without those that only use one of them. */
+  readonly hits: readonly Subject[];
 }
 
 /** The texts by which an object is found. */
@@ -45,8 +45,11 @@ const TERM = /(?:not?|layer) \S+|bgp down|\S+/g;
  */
 export function search(report: PageReport, query: string, isPartial = false): Found {
   const terms = query.toLowerCase().replaceAll(/\s+/g, " ").match(TERM) ?? [];
-  if (terms.length === 0) return { ...report, onlyHit: undefined };
-  const all = terms.map((term) => matchesOf(report, term, isPartial));
+  if (terms.length === 0) return { ...report, hits: [] };
+  const all = terms.map((term) => {
+    const asTyped = matchesOf(report, term, isPartial);
+    return isEmpty(asTyped) ? matchesOf(report, plainTerm(term), isPartial) : asTyped;
+  });
   const services = report.services.filter((service) => all.every((each) => uses(service, each)));
 
   const aboutNodes = all.filter((each) => each.services.size === 0 && each.routers.length === 0);
@@ -72,8 +75,23 @@ export function search(report: PageReport, query: string, isPartial = false): Fo
   return {
     services,
     nodes: report.nodes.filter(({ name, isUnplugged }) => isUnplugged || isWanted(name)),
-    onlyHit: hits.length === 1 ? hits[0] : undefined,
+    hits,
   };
+}
+
+/**
+ * The IP or the name in a term that people paste from elsewhere: a URL, an address with a port, a
+ * Service's DNS name, or kubectl's "service/web".
+ */
+function plainTerm(term: string): string {
+  const name = term.replace(/^(svc|services?|nodes?)\//, "");
+  const authority = /^\w+:\/\/([^/?#]+)/.exec(name)?.[1] ?? name;
+  const [, ipv6, other] = /^\[(.+)\](?::\d*)?$|^([^:]+):\d*$/.exec(authority) ?? [];
+  return (ipv6 ?? other ?? authority).replace(/^([a-z][^.]*)\.([^.]+)(\.svc(\..*)?)?$/, "$2/$1");
+}
+
+function isEmpty({ services, nodes, routers }: Matches): boolean {
+  return services.size + nodes.size + routers.length === 0;
 }
 
 function subjectsOf(kind: Subject["kind"], objects: readonly { name: string }[]): Subject[] {
@@ -103,7 +121,7 @@ function matchesOf(report: PageReport, term: string, isPartial: boolean): Matche
   const isEqual = ({ names, labels }: Texts): boolean =>
     [...names, ...labels].some((text) => text.toLowerCase() === whole);
   const exact = select(isEqual);
-  if (!isPartial && exact.services.size + exact.nodes.size + exact.routers.length > 0) return exact;
+  if (!isPartial && !isEmpty(exact)) return exact;
   return select(
     (texts) =>
       isEqual(texts) ||

@@ -78,6 +78,15 @@ describe.skipIf(reason !== undefined)(
     }`);
     }
 
+    /** Whether the first such element is on the screen, and nothing covers it. */
+    function isInView(selector: string): Promise<unknown> {
+      return page.evaluate(`{
+      const element = document.querySelector(${JSON.stringify(selector)});
+      const { x, y, width, height } = element.getBoundingClientRect();
+      element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+    }`);
+    }
+
     async function expectToFitPhone(): Promise<void> {
       await page.resize(360, 740);
       await soon(() => page.evaluate("document.documentElement.scrollWidth")).toBe(360);
@@ -168,8 +177,28 @@ describe.skipIf(reason !== undefined)(
       await page.evaluate('document.querySelector(".services .more").focus()');
       await page.press("Enter");
       await soon(() => page.count(".services tbody tr")).toBe(45);
-      expect(await page.count(".services .more:focus")).toBe(1);
+      expect(await page.count(".services tbody tr:nth-child(11) .link:focus")).toBe(1);
+      expect(await isInView(":focus")).toBe(true);
 
+      await page.evaluate('document.querySelector(".details").scrollTo(0, 9999)');
+      expect(await isInView(".details .close")).toBe(true);
+
+      await page.press("Escape");
+      await searchFor("shop");
+      await soon(() => page.text(".search output")).toBe("2 results");
+      await page.evaluate("scrollTo(0, 0)");
+      expect(await isInView(".services tbody .link")).toBe(true);
+      await page.press("Enter");
+      await page.press("Enter");
+      await page.waitFor(".map.has-path");
+      await searchFor("web.default");
+      await page.waitFor(".map:not(.has-path, .is-faded)");
+      await page.reload();
+      await soon(() => page.text(".services .note")).toBe("1 of 45");
+
+      await searchFor("192.168.8.1:80");
+      await page.press("Enter");
+      await soon(() => page.text(".details h2")).toContain("default/web");
       await searchFor("192.168.8.1");
       await soon(() => page.text(".services .note")).toBe("1 of 45");
       expect(await page.text(".upstream.layer2")).toContain("33 VIPs");
@@ -218,9 +247,15 @@ describe.skipIf(reason !== undefined)(
     test("fits 100 nodes, 1,000 Services, and their problems on one screen", async () => {
       await open(LARGE);
       await page.resize(1440, 1000);
-      fail(LARGE, "node42");
-      fake.put({ services: Array.from({ length: 30 }, (_, index) => service(`new-${index}`)) });
+      // The statuses of so many Services lag behind the moves that the speakers report.
+      const down = { node: "node42", at: new Date().toISOString() };
+      const { speakerStatuses, endpointSlices } = fakeCluster({ ...LARGE, down });
+      fake.put({ speakerStatuses, endpointSlices });
       await page.waitFor("[data-node=node42][data-state=down]");
+      await soon(() => page.text(".timeline")).toContain("Services failed over from node42");
+      expect(await page.count(".unannounced")).toBe(0);
+      expect(await page.count(".problems li")).toBeLessThan(3);
+      fake.put({ services: Array.from({ length: 30 }, (_, index) => service(`new-${index}`)) });
       await soon(() => page.text(".problems")).toContain("Service default/new-0 and 29 more");
       const bottom = 'document.querySelector("[data-node=node100]").getBoundingClientRect().bottom';
       await soon(() => page.evaluate(bottom)).toBeLessThan(1000);
