@@ -122,6 +122,8 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
       lab.changeRelease(() => goBack(guide, "Undo the steps")),
     );
     expectServed(undone);
+    await guide.run("Remove Herald's conditions");
+    assert.equal(await lab.kubectl(["get", "services", "-o=jsonpath={..conditions[*].type}"]), "");
     await expectSameAddresses();
   });
 
