@@ -203,7 +203,7 @@ describe.skipIf(reason !== undefined)(
       await soon(() => page.text(".services .note")).toBe("1 of 45");
       expect(await page.text(".upstream.layer2")).toContain("33 VIPs");
       await page.click(".services .partial");
-      await soon(() => page.count(".services tbody tr")).toBeGreaterThan(10);
+      await soon(() => page.text(".services .note")).toMatch(/^1\d of 45/);
       await searchFor("node2");
       await soon(() => page.text(".services .note")).toMatch(/^[12]\d of 45/);
       expect(await page.text(".services")).not.toContain("kafka-node2");
