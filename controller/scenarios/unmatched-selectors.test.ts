@@ -20,8 +20,8 @@ function label(world: World, name: string): void {
   world.client.put(namespaces, { metadata: { name, labels: { team: "red" } } });
 }
 
-function messageOf(world: World): string | undefined {
-  return world.get("shop").status?.conditions?.find(({ type }) => type === CONDITION)?.message;
+function messageOf(world: World, name = "shop"): string | undefined {
+  return world.get(name).status?.conditions?.find(({ type }) => type === CONDITION)?.message;
 }
 
 test("takes no IP, and the condition says when the Service would lose it", async () => {
@@ -43,6 +43,15 @@ test.each([
   world.service("new", { annotations });
   await world.settle();
   expect(world.condition("new")).toBe(expected);
+  expect(messageOf(world, "new")).toContain('namespaceSelectors of pool "p" match no namespace');
+});
+
+test("names the service selectors that keep a pending Service out", async () => {
+  const world = await afterSwitch({ serviceSelectors: [{ matchLabels: { tier: "pubilc" } }] });
+  label(world, "default");
+  world.service("new");
+  await world.settle();
+  expect(messageOf(world, "new")).toContain(`serviceSelectors of pool "p" don't match`);
 });
 
 test("takes the IP once another namespace matches, and returns it if its own does", async () => {

@@ -15,6 +15,7 @@ import {
   LEGACY_ANNOTATION_PREFIX,
   unknownAnnotationWarning,
 } from "../config/annotations.ts";
+import { matchesAny } from "../config/label-selector.ts";
 import {
   ADDRESS_ASSIGNED,
   gainedAddressOf,
@@ -157,10 +158,11 @@ export function planService(
     (each) => includesAddress(inStatus, each) || !allocator.servicesOn(each).hasOtherReleasing(key),
   );
   const hint = unknownAnnotationWarning(service.metadata);
-  const condition = [toleranceHint(decision, allocator), hint].reduce(
-    withHint,
-    assignmentCondition(decision, problem, decision.gained),
-  );
+  const condition = [
+    toleranceHint(decision, allocator),
+    selectorHint(service, decision, allocator),
+    hint,
+  ].reduce(withHint, assignmentCondition(decision, problem, decision.gained));
   const patch = statusPatch(service, { addresses, condition, pool: allocation?.pool }, now);
   if (patch === undefined) return { events: [] };
   const lost = inStatus.filter((address) => !includesAddress(allocation?.addresses ?? [], address));
@@ -210,6 +212,33 @@ function toleranceHint(
     "address once any namespace matches, unless its own does. Correct the selectors, or label " +
     "its namespace."
   );
+}
+
+/** Names the selectors that keep a pending Service out of a pool that it would get otherwise. */
+function selectorHint(
+  { metadata: { labels } }: Service,
+  { allocation, refusal, parsed }: ServiceDecision,
+  allocator: Allocator,
+): string | undefined {
+  const isKeptOut = refusal?.reason === "NoPools" || refusal?.reason === "PoolNotAllowed";
+  if (allocation !== undefined || !isKeptOut || parsed.kind !== "wanted") return undefined;
+  const { request } = parsed;
+  const [address] = request.addresses;
+  const requested = request.pool ?? (address && allocator.pools.rangeOf(address)?.pool.name);
+  const pools = [...allocator.pools.byName.values()].filter(({ name, autoAssign }) =>
+    requested === undefined ? autoAssign : name === requested,
+  );
+  const unmatched = pools.find((pool) => request.tolerates?.(pool));
+  if (unmatched !== undefined) {
+    return (
+      `The namespaceSelectors of pool "${unmatched.name}" match no namespace. ` +
+      "Correct them, or label the Service's namespace."
+    );
+  }
+  const other = pools.find(
+    (pool) => !matchesAny(pool.serviceAllocation?.serviceSelectors ?? [], labels),
+  );
+  return other && `The serviceSelectors of pool "${other.name}" don't match the Service's labels.`;
 }
 
 /** Appends a sentence to the condition's message. */
