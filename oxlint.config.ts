@@ -41,7 +41,7 @@ const LAYERS: Record<string, string[][]> = {
     ["input/"],
     ["context.ts"],
     ["diagnosis/summary/"],
-    ["diagnosis/switch/"],
+    ["diagnosis/switch/", "diagnosis/proposal/"],
     ["diagnosis/change/"],
     ["diagnosis/checks/"],
     ["diagnosis/reports/"],

@@ -3,7 +3,6 @@ import { describe, expect, test } from "vitest";
 import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
 import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
 import {
-  endpoints,
   l2Status,
   NOW,
   resource,
@@ -15,59 +14,19 @@ import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { namespaces, type Service } from "../../lib/kube/objects.ts";
 import { herald, type Result } from "../command-fake.ts";
-import type { Effect } from "../diagnosis/change/effect.ts";
-
-const IPS = "metallb.io/loadBalancerIPs";
-const POOL = "metallb.io/address-pool";
-
-function stored(name: string, ip?: string, annotations: Record<string, string> = {}): Service {
-  const record = ip === undefined ? {} : { "metallb.io/ip-allocated-from-pool": "pool" };
-  return service(name, ip, {
-    clusterIPs: ["10.96.0.1"],
-    annotations: { ...record, ...annotations },
-  });
-}
-
-/** The pool "pool" has 10.0.0.0/24, and the L2Advertisement "layer2" names it. */
-const CLUSTER: Partial<Snapshot> = {
-  services: [stored("web", "10.0.0.1"), stored("db", "10.0.0.200")],
-  endpointSlices: [endpoints("web", "node1"), endpoints("db", "node2")],
-};
-const PEER = { myASN: 64_512, peerASN: 64_513, peerAddress: "10.0.0.254" };
-const WITH_BGP = { bgpPeers: [resource("router", PEER)], bgpAdvertisements: [resource("bgp", {})] };
-
-function own(kind: string, name: string, spec: object): object {
-  const metadata = { name, namespace: "metallb-system" };
-  return { apiVersion: "metallb.io/v1beta1", kind, metadata, spec };
-}
-
-function pool(name: string, range: string, spec: object = {}): object {
-  return own("IPAddressPool", name, { addresses: [range], ...spec });
-}
-
-function manifest(name: string, annotations: object = {}, more: object = {}): object {
-  const spec = { type: "LoadBalancer", ports: [{ port: 80 }], selector: { app: name }, ...more };
-  return { apiVersion: "v1", kind: "Service", metadata: { name, annotations }, spec };
-}
-
-const FOR_ALL_POOLS = own("L2Advertisement", "layer2", {});
-
-function run(
-  words: string,
-  objects: readonly object[] = [],
-  cluster: Partial<Snapshot> = {},
-): Promise<Result> {
-  const files = { file: objects.map((each) => dump(each)).join("---\n") };
-  return herald(`simulate ${words}`, { ...CLUSTER, ...cluster }, { files });
-}
-
-/** The exit code, and each effect as "severity name reason". */
-async function judge(...[words, ...rest]: Parameters<typeof run>): Promise<unknown[]> {
-  const { code, out, err } = await run(`${words} -o json`, ...rest);
-  expect(err).toBe("");
-  const effects: Effect[] = JSON.parse(out).effects;
-  return [code, ...effects.map((each) => `${each.severity} ${each.subject.name} ${each.reason}`)];
-}
+import {
+  CLUSTER,
+  FOR_ALL_POOLS,
+  IPS,
+  judge,
+  manifest,
+  own,
+  POOL,
+  pool,
+  run,
+  stored,
+  WITH_BGP,
+} from "../simulate-change-fake.ts";
 
 describe("simulate apply", () => {
   test.each<[string, object[], unknown[]]>([
@@ -350,6 +309,19 @@ describe("simulate apply", () => {
       0,
       { safe: true, effects: [], deleted: ["IPAddressPool metallb-system/pool"] },
     ]);
+  });
+
+  test("lists as not checked only what concerns the change", async () => {
+    const notChecked = async (words: string, objects: object[]): Promise<string[]> =>
+      JSON.parse((await run(`${words} -o json`, objects)).out).notChecked;
+    const accepts = "whether the API server accepts the change";
+    expect(await notChecked("apply -f file", [FOR_ALL_POOLS, manifest("web")])).toEqual([accepts]);
+    expect(await notChecked("apply -f file", [manifest("new")])).toEqual([
+      accepts,
+      "which pods the selector of default/new matches",
+      "your routers and firewall",
+    ]);
+    expect((await run("delete svc/web")).out).not.toContain("Not checked");
   });
 
   test("it needs the list of Namespaces only if a pool selects by their labels", async () => {

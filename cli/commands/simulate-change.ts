@@ -3,28 +3,43 @@
 import { buildCommand, type FlagParametersForType } from "@stricli/core";
 import { isForbidden, isNotFound } from "../../lib/kube/client.ts";
 import { type CustomResource, keyOf, namespaces, serviceCidrs } from "../../lib/kube/objects.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
+import { shell } from "../../lib/shell-command.ts";
 import { countOf, listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
 import { type Cluster, openCluster } from "../cluster/open-cluster.ts";
+import { readRenames } from "../cluster/read-owners.ts";
 import { type CliContext, CliError } from "../context.ts";
-import { type ProposedChange, prunedObjects } from "../diagnosis/change/changed-snapshot.ts";
+import { ASSUMPTION } from "../diagnosis/change/assumptions.ts";
+import type { ProposedChange } from "../diagnosis/change/changed-snapshot.ts";
+import { bySeverity, type Effect } from "../diagnosis/change/effect.ts";
 import { type Manifest, typeOfList } from "../diagnosis/change/manifest.ts";
 import {
   missingObjects,
   needsNamespaces,
   predictChange,
 } from "../diagnosis/change/predict-change.ts";
+import type { FileObjects } from "../diagnosis/proposal/files.ts";
+import { notCheckedFor } from "../diagnosis/proposal/not-checked.ts";
+import {
+  type Proposal,
+  proposalToApply,
+  proposalToDelete,
+  withPruning,
+} from "../diagnosis/proposal/proposal.ts";
+import { withDoubts } from "../diagnosis/proposal/unknown-objects.ts";
 import type { ClusterView } from "../diagnosis/view/cluster-view.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { namespaceNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";
-import { type Manifests, parseManifests, parseReference } from "../input/manifests.ts";
+import { parseManifests, parseReferences } from "../input/manifests.ts";
 import { predictionResult } from "../output/effects.ts";
 import { print } from "../output/print.ts";
 
 interface FileFlags extends ClusterFlags {
   readonly filename?: readonly string[];
   readonly recursive: boolean;
+  readonly acceptAssumptions: boolean;
 }
 
 const fileFlags: FlagParametersForType<FileFlags, CliContext> = {
@@ -37,24 +52,14 @@ const fileFlags: FlagParametersForType<FileFlags, CliContext> = {
     brief: "A YAML or JSON file, a directory, or - for standard input. You can repeat it",
   },
   recursive: toggle("Also read the subdirectories of a directory"),
+  acceptAssumptions: toggle("Assume that new sessions, selectors, target ports, and subnets work"),
   ...clusterWideFlags,
   namespace: optionalText("name", "Namespace of the objects that name none", namespaceNames),
 };
 const aliases = { ...clusterAliases, f: "filename", R: "recursive" } as const;
 
 const EXIT_CODES =
-  "Exit codes: 0 if the change adds no harm, 1 if it does, " +
-  "2 if a file or the cluster can't be read.";
-
-const NOT_CHECKED = [
-  "whether the API server accepts the change",
-  "which pods a new or changed selector matches",
-  "the interfaces that advertisements name",
-  "what depends on the order in which the objects arrive",
-  "BGP passwords",
-  "your routers and firewall",
-  "a controller or speaker of another version than this plugin",
-];
+  "Exit codes: 1 if the change adds harm, or else 2 if the command can't tell, and 0 otherwise.";
 
 /** The command `simulate apply -f PATH`. */
 export const applyCommand = buildCommand<FileFlags & { readonly prune: boolean }, [], CliContext>({
@@ -63,19 +68,31 @@ export const applyCommand = buildCommand<FileFlags & { readonly prune: boolean }
       throw new CliError("Name the manifests with -f FILE, -f DIRECTORY, or -f -.");
     }
     const cluster = await openCluster(this, flags);
-    const { manifests: applied, skipped } = await readManifests(cluster, flags);
-    const createsNamespace = applied.some(
+    const { snapshot } = cluster.view;
+    const files = await readManifests(
+      cluster,
+      flags,
+      flags.prune ? ["apply", "--prune"] : ["apply"],
+    );
+    const createsNamespace = files.manifests.some(
       ({ list, object }) => list === "namespaces" && object.metadata.name === flags.namespace,
     );
     if (!createsNamespace) await checkNamespace(cluster);
-    const deleted = flags.prune ? prunedObjects(cluster.view.snapshot, applied) : [];
-    const view = await viewFor(cluster, { applied, deleted });
-    await printPrediction({ ...cluster, view }, flags, { applied, deleted, skipped });
+    const applied = proposalToApply(files, snapshot, {
+      isNamespaceChosen: flags.namespace !== undefined,
+    });
+    const proposal = flags.prune
+      ? withPruning(applied, await readRenames(cluster, applied), snapshot)
+      : applied;
+    const view = await viewFor(cluster, proposal.change);
+    await printPrediction({ ...cluster, view }, flags, proposal);
   },
   parameters: {
     flags: {
       ...fileFlags,
-      prune: toggle("Count Herald's configuration that the files lack as deleted"),
+      prune: toggle(
+        "Count renamed Services, and Herald's resources that the files lack, as deleted",
+      ),
     },
     aliases,
   },
@@ -96,18 +113,22 @@ export const deleteCommand = buildCommand<FileFlags, string[], CliContext>({
     }
     const cluster = await openCluster(this, flags);
     const where = { ofService: cluster.namespace, ofHerald: cluster.view.snapshot.namespace };
-    const named = references.map((each) => parseReference(each, where));
-    const { manifests, skipped } = await readManifests(cluster, flags);
-    const change = { applied: [], deleted: [...named, ...manifests] };
-    const view = await viewFor(cluster, change);
-    const missing = missingObjects(view.snapshot, named);
+    const named = parseReferences(references, where);
+    const { manifests, others } = await readManifests(cluster, flags, ["delete"]);
+    const proposal = proposalToDelete(
+      { manifests: [...named.manifests, ...manifests], others: [...named.others, ...others] },
+      cluster.view.snapshot,
+      { isNamespaceChosen: flags.namespace !== undefined },
+    );
+    const view = await viewFor(cluster, proposal.change);
+    const missing = missingObjects(view.snapshot, named.manifests);
     if (missing.length > 0) {
       throw new CliError(
         `Can't find ${listOf(missing.map(nameOf))}. Check the name and the namespace.`,
       );
     }
     await checkNamespace(cluster);
-    await printPrediction({ ...cluster, view }, flags, { ...change, skipped });
+    await printPrediction({ ...cluster, view }, flags, proposal);
   },
   parameters: {
     flags: fileFlags,
@@ -130,15 +151,19 @@ function hasFiles({ filename = [] }: FileFlags): boolean {
   return filename.length > 0;
 }
 
+/** @param words those after `simulate` that a suggested command repeats */
 async function readManifests(
   { context, namespace }: Cluster,
   flags: FileFlags,
-): Promise<Manifests> {
+  [verb = "", ...rest]: readonly string[],
+): Promise<FileObjects> {
   const { filename: paths = [], recursive } = flags;
   const files = await Promise.all(paths.map((path) => context.readFiles(path, { recursive })));
-  const parsed = parseManifests(files.flat(), namespace);
+  const chosen = flags.namespace === undefined ? "" : shell` --namespace ${flags.namespace}`;
+  const command = [`kubectl herald simulate ${verb} -f -`, ...rest].join(" ") + chosen;
+  const parsed = parseManifests(files.flat(), namespace, command);
   // A pipeline must not pass because the program that renders its manifests has failed.
-  if (paths.length > 0 && parsed.manifests.length + parsed.skipped.length === 0) {
+  if (paths.length > 0 && parsed.manifests.length + parsed.others.length === 0) {
     const names = paths.map((path) => (path === "-" ? "standard input" : path));
     throw new CliError(
       `Found no objects in ${listOf(names)}. ` +
@@ -159,16 +184,25 @@ async function viewFor({ client, view }: Cluster, change: ProposedChange): Promi
 async function printPrediction(
   cluster: Cluster,
   flags: FileFlags,
-  change: ProposedChange & Pick<Manifests, "skipped">,
+  proposal: Proposal,
 ): Promise<void> {
-  const { applied, deleted, skipped } = change;
-  const cidrs = await readServiceCidrs(cluster, applied);
-  const { effects, serviceCount } = predictChange(cluster.view, change, cidrs);
+  const { change, unknown } = proposal;
+  const { applied, deleted } = change;
+  const predicted = predictChange(cluster.view, change, await readServiceCidrs(cluster, applied));
+  const { serviceCount } = predicted;
+  const effects = bySeverity([
+    ...proposal.effects,
+    ...unknown.map(({ effect }) => effect),
+    ...withDoubts(predicted.effects, unknown).map((each) =>
+      flags.acceptAssumptions ? accepted(each) : each,
+    ),
+  ]);
+  const skipped = proposal.skipped.map(({ kind }) => kind);
+  const checked = applied.length + deleted.length + proposal.others.length - skipped.length;
   const sentences = [
-    `Checked ${countOf(applied.length + deleted.length, "object")} against ` +
-      `${countOf(serviceCount, "Service")}.`,
+    `Checked ${countOf(checked, "object")} against ${countOf(serviceCount, "Service")}.`,
   ];
-  if (applied.length > 0 && deleted.length > 0) {
+  if (proposal.verb === "apply" && deleted.length > 0) {
     sentences.push(`Counted as deleted: ${listOf(deleted.map(nameOf), Infinity)}.`);
   }
   if (skipped.length > 0) {
@@ -177,7 +211,7 @@ async function printPrediction(
   }
   const prediction = {
     effects,
-    notChecked: [...NOT_CHECKED, ...formerVersions(cluster.view)],
+    notChecked: notCheckedFor(proposal, predicted, heraldVersion),
     applied: applied.map(nameOf),
     deleted: deleted.map(nameOf),
     skipped: skipped.length,
@@ -185,10 +219,8 @@ async function printPrediction(
   print(cluster.context, flags, predictionResult(prediction, sentences.join(" ")));
 }
 
-/** The running programs can still use the last valid version of a resource that is invalid now. */
-function formerVersions({ errors }: ClusterView): string[] {
-  const names = [...new Set(errors.map(({ kind, name }) => `${kind} ${name}`))];
-  return names.length === 0 ? [] : [`the last valid version of ${listOf(names)}`];
+function accepted(effect: Effect): Effect {
+  return effect.reason === ASSUMPTION ? { ...effect, severity: "warning", nextStep: "" } : effect;
 }
 
 /** The ServiceCIDRs if a Service or a pool is applied, and if the user may read them. */

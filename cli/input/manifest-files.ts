@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { messageOf } from "../../lib/error-message.ts";
 import { CliError, type TextFile } from "../context.ts";
 
-const MANIFEST_FILE = /\.(yaml|yml|json)$/;
+const MANIFEST_FILE = /\.(yaml|yml|json)$|^Kustomization$/;
 const ENCODING_BY_MARK: Readonly<Record<string, string>> = { fffe: "utf-16le", feff: "utf-16be" };
 
 /**

@@ -3,8 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
+import type { FileObjects } from "../diagnosis/proposal/files.ts";
 import { readManifestFiles } from "./manifest-files.ts";
-import { type Manifests, parseManifests } from "./manifests.ts";
+import { parseManifests } from "./manifests.ts";
 
 const POOL = `apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
@@ -20,7 +21,7 @@ const SPEC = { addresses: ["10.0.0.0/24"], autoAssign: false };
 const ITEM = { metadata: METADATA, spec: SPEC };
 const OBJECT = { apiVersion: "metallb.io/v1beta1", kind: "IPAddressPool", ...ITEM };
 
-const parse = (text: string): Manifests => parseManifests([{ name: "lb.yaml", text }], "lb");
+const parse = (text: string): FileObjects => parseManifests([{ name: "lb.yaml", text }], "lb");
 
 test.each([
   ["clean YAML", POOL],
@@ -38,13 +39,19 @@ test.each([
   ],
 ])("reads %s", (_, text) => {
   const object = { metadata: { ...METADATA, namespace: "lb" }, spec: SPEC };
-  expect(parse(text)).toEqual({ manifests: [{ list: "pools", object }], skipped: [] });
+  expect(parse(text)).toEqual({
+    manifests: [{ list: "pools", object, lacksNamespace: true }],
+    others: [],
+  });
 });
 
 test("skips other kinds, also a Service of another group", () => {
   const text =
     "{ apiVersion: serving.knative.dev/v1, kind: Service }\n---\n{ apiVersion: v1, kind: Pod }";
-  expect(parse(text)).toEqual({ manifests: [], skipped: ["Service", "Pod"] });
+  expect(parse(text)).toMatchObject({
+    manifests: [],
+    others: [{ kind: "Service" }, { kind: "Pod" }],
+  });
 });
 
 const SERVICE = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\n";
@@ -64,10 +71,43 @@ test.each([
   expect(() => parse(text)).toThrow(message);
 });
 
+test("an unquoted community is a string, and no number in base 60", () => {
+  const text = `${POOL}  communities: [65000:10, 1_000]`;
+  expect(parse(text).manifests[0]?.object.spec).toMatchObject({ communities: ["65000:10", 1000] });
+});
+
+test("outside Herald's resources, the last of two equal keys counts", () => {
+  const map = SERVICE.replace("Service", "ConfigMap");
+  const labels = "  labels: { team: a, team: b }\n";
+  const text = `${map}${labels}---\n${SERVICE}${labels}spec: {}`;
+  expect(parse(text)).toMatchObject({
+    manifests: [{ object: { metadata: { labels: { team: "b" } } } }],
+    others: [{ kind: "ConfigMap" }],
+  });
+});
+
+function aliases(levels: number, leaf = "1"): string {
+  const lines = Array.from(
+    { length: levels },
+    (_, at) => `  l${at + 1}: &l${at + 1} [${`*l${at}, `.repeat(10)}]\n`,
+  );
+  return `${POOL}  l0: &l0 ${leaf}\n${lines.join("")}`;
+}
+
+test.each([
+  ["nested ones", aliases(9)],
+  ["those of many documents", `${aliases(4)}---\n`.repeat(20)],
+  ["those of a long text", aliases(4, "x".repeat(10_000))],
+  ["a cycle", `${POOL}  loop: &loop [*loop]`],
+])("refuses too many aliases: %s", (_, text) => {
+  expect(parse(aliases(4)).manifests).toHaveLength(1);
+  expect(() => parse(text)).toThrow(/line \d+: aliases repeat more than 100,000 values/);
+});
+
 test.each(["*s3cret", "!s3cret", "!!s3cret", "!s3!cret", "!s3^cret"])(
   "doesn't repeat the password %s, which lacks its quotes",
   (password) => {
-    const read = (): Manifests => parse(`spec:\n  password: ${password}\n`);
+    const read = (): FileObjects => parse(`spec:\n  password: ${password}\n`);
     expect(read).toThrow(/line 2: .* in quotes/);
     expect(read).not.toThrow(/s3/);
   },

@@ -1,37 +1,34 @@
 /** Parses Kubernetes manifests in YAML or JSON, and the arguments KIND/NAME. */
 
-import {
-  boolYaml11Tag,
-  CORE_SCHEMA,
-  EVENT_ID,
-  intYaml11Tag,
-  loadAll,
-  mergeTag,
-  parseEvents,
-  YAMLException,
-} from "js-yaml";
+import { dirname } from "node:path";
 import * as v from "valibot";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
-import { fieldsOf } from "../../lib/status/parse-statuses.ts";
+import { shell } from "../../lib/shell-command.ts";
+import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 import { listOf } from "../../lib/wording.ts";
 import { CliError, type TextFile } from "../context.ts";
 import {
   CHANGEABLE_LISTS,
   type ChangeableList,
   isConfiguration,
-  type Manifest,
   typeOfList,
 } from "../diagnosis/change/manifest.ts";
+import type { FileManifest, FileObjects, OtherObject } from "../diagnosis/proposal/files.ts";
+import { isEncrypted, isPlaceholder } from "../diagnosis/proposal/placeholders.ts";
+import { releasesIn } from "./releases.ts";
+import { type YamlDocument, yamlDocumentsOf, YamlError } from "./yaml-documents.ts";
 
-/** The objects in some files. */
-export interface Manifests {
-  readonly manifests: readonly Manifest[];
-  /** The kind of each object that doesn't affect the prediction. */
-  readonly skipped: readonly string[];
-}
+/** The names that kustomize looks for. Such a file needs no apiVersion and no kind. */
+const KUSTOMIZATION_FILE = /(^|[/\\])(kustomization\.ya?ml|Kustomization)$/;
+/** How many commands a message shows for the kustomizations in a tree. */
+const MAX_COMMANDS = 5;
 
-/** Kubernetes reads YAML 1.1, in which `no` is false, but leaves dates as they are. */
-const SCHEMA = CORE_SCHEMA.withTags(boolYaml11Tag, intYaml11Tag, mergeTag);
+/** The other kinds that an argument can name, because their deletion can remove Herald. */
+const OTHER_KINDS = [
+  { kind: "CustomResourceDefinition", group: "apiextensions.k8s.io", short: "crd" },
+  { kind: "HelmRelease", group: "helm.toolkit.fluxcd.io", short: "hr" },
+  { kind: "Application", group: "argoproj.io", short: "app" },
+];
 
 const SHORT_NAMES: Readonly<Partial<Record<ChangeableList, string>>> = {
   services: "svc",
@@ -88,34 +85,61 @@ class ShapeError extends Error {}
  * Parses the files.
  *
  * @param namespace The namespace of the objects that name none.
- * @throws CliError with the name and the line of a file that can't be parsed
+ * @param command the one that reads these files from standard input, for a message
+ * @throws CliError if a file can't be parsed, with its name and the line, or needs kustomize
  */
-export function parseManifests(files: readonly TextFile[], namespace: string): Manifests {
-  const objects = files.flatMap((file) => parseFile(file, namespace));
-  return {
-    manifests: objects.filter((each) => typeof each !== "string"),
-    skipped: objects.filter((each) => typeof each === "string"),
-  };
+export function parseManifests(
+  files: readonly TextFile[],
+  namespace: string,
+  command = "kubectl herald simulate apply -f -",
+): FileObjects {
+  // This comes first, because the patches of a kustomization needn't be valid manifests.
+  refuseKustomizations(files.filter(isKustomization), command);
+  return sorted(files.flatMap((file) => parseFile(file, namespace)));
 }
 
 /**
- * Parses an argument such as "ipaddresspool/lan" or "svc/web".
+ * Parses arguments such as "ipaddresspool/lan" or "svc/web".
  *
- * @param namespaces Where the object is, if it's a Service, and if it's one of Herald's resources.
- * @throws CliError if the kind isn't known
+ * @param namespaces Where an object is, if it's a Service, and if it's one of Herald's resources.
+ * @throws CliError if a kind isn't known
  */
-export function parseReference(
-  argument: string,
-  namespaces: { readonly ofService: string; readonly ofHerald: string },
-): Manifest {
+export function parseReferences(words: readonly string[], namespaces: Namespaces): FileObjects {
+  return sorted(words.map((each) => parseReference(each, namespaces)));
+}
+
+interface Namespaces {
+  readonly ofService: string;
+  readonly ofHerald: string;
+}
+
+function sorted(objects: readonly (FileManifest | OtherObject)[]): FileObjects {
+  return {
+    manifests: objects.filter((each) => "list" in each),
+    others: objects.filter((each) => "releases" in each),
+  };
+}
+
+function parseReference(argument: string, namespaces: Namespaces): FileManifest | OtherObject {
   const [, word = "", name = ""] = /^([^/]+)\/([^/]+)$/.exec(argument) ?? [];
+  const isNamed = (group: string, ...names: (string | undefined)[]): boolean =>
+    names.flatMap((one) => [one, `${one}.${group}`]).includes(word.toLowerCase());
   const list = CHANGEABLE_LISTS.find((each) => {
     const { kind, plural, group } = typeOfList(each);
-    const names = [kind.toLowerCase(), plural].flatMap((one) => [one, `${one}.${group}`]);
-    return [...names, SHORT_NAMES[each]].includes(word.toLowerCase());
+    return isNamed(group, kind.toLowerCase(), plural, SHORT_NAMES[each]);
   });
+  const other = OTHER_KINDS.find(({ kind, group, short }) =>
+    isNamed(group, kind.toLowerCase(), `${kind.toLowerCase()}s`, short, `${short}s`),
+  );
+  if (other !== undefined) {
+    // Only the name shows which release is meant.
+    const spec = { chart: { spec: { chart: name } }, source: { chart: name } };
+    return otherObject(other.group, other.kind, { metadata: { name }, spec });
+  }
   if (list === undefined) {
-    const kinds = CHANGEABLE_LISTS.map((each) => typeOfList(each).kind.toLowerCase());
+    const kinds = [...CHANGEABLE_LISTS.map(typeOfList), ...OTHER_KINDS].map(({ kind }) =>
+      kind.toLowerCase(),
+    );
     throw new CliError(
       `"${argument}" names no object that Herald uses. Write KIND/NAME, such as ` +
         `ipaddresspool/lan. The kinds are ${listOf(kinds, Infinity)}.`,
@@ -128,36 +152,79 @@ export function parseReference(
   };
 }
 
-function parseFile({ name, text: source }: TextFile, namespace: string): (Manifest | string)[] {
-  const failure = (line: number, why: string, cause: Error): CliError =>
-    new CliError(`Can't parse ${name}, line ${line}: ${why}. Correct the file.`, { cause });
-  let documents: unknown[];
+function isKustomization({ name, text: source }: TextFile): boolean {
+  const hasName = KUSTOMIZATION_FILE.test(name);
+  if (!hasName && !source.includes("kustomize.config.k8s.io")) return false;
   try {
-    documents = loadAll(source, { schema: SCHEMA });
+    return yamlDocumentsOf(source).some(({ value }) => {
+      const { apiVersion } = fieldsOf(value);
+      return apiVersion === undefined
+        ? hasName
+        : textOf(apiVersion).startsWith("kustomize.config.k8s.io/");
+    });
   } catch (error) {
-    if (!(error instanceof YAMLException)) throw error;
-    throw failure((error.mark?.line ?? 0) + 1, reasonOf(error), error);
+    if (error instanceof YamlError) return hasName;
+    throw error;
   }
-  return documents.flatMap((document, index) => {
-    try {
-      return document === null ? [] : objectsIn(document, namespace);
-    } catch (error) {
-      if (!(error instanceof ShapeError)) throw error;
-      const why = `in the document that starts there, ${error.message}`;
-      throw failure(firstLineOf(source, index), why, error);
-    }
-  });
 }
 
-/** The parser's reason, unless it repeats an alias or a tag, which can be an unquoted password. */
-function reasonOf({ reason }: YAMLException): string {
-  return /\b(alias|tag)\b/.test(reason)
-    ? "an alias or a tag can't be resolved. If a value starts with * or !, put it in quotes"
-    : reason;
+function refuseKustomizations(files: readonly TextFile[], command: string): void {
+  if (files.length === 0) return;
+  const names = files.map(({ name }) => name);
+  const directories = names.map((name) =>
+    name === "standard input" ? "DIRECTORY" : dirname(name),
+  );
+  const which = files.length === 1 ? "it" : "the one that you deploy";
+  throw new CliError(
+    `Can't tell what the files change, because kustomize has to render ${listOf(names)}. ` +
+      `Check the output of ${which} instead:`,
+    {
+      commands: [...new Set(directories)]
+        .slice(0, MAX_COMMANDS)
+        .map((directory) => `${shell`kubectl kustomize ${directory}`} | ${command}`),
+    },
+  );
 }
 
-/** The manifests in an object or a List, and the kinds of the objects that are skipped. */
-function objectsIn(document: unknown, defaultNamespace: string): (Manifest | string)[] {
+function parseFile(
+  { name, text: source }: TextFile,
+  namespace: string,
+): (FileManifest | OtherObject)[] {
+  try {
+    return yamlDocumentsOf(source).flatMap((document) => parseDocument(document, name, namespace));
+  } catch (error) {
+    if (!(error instanceof YamlError)) throw error;
+    const message = `Can't parse ${name}, line ${error.line}: ${error.message}. Correct the file.`;
+    throw new CliError(message, { cause: error });
+  }
+}
+
+function parseDocument(
+  document: YamlDocument,
+  file: string,
+  namespace: string,
+): (FileManifest | OtherObject)[] {
+  const { apiVersion, kind } = fieldsOf(document.value);
+  if ([apiVersion, kind].some(isEncrypted)) {
+    throw new CliError(
+      `Can't tell what ${file} changes, because SOPS has encrypted even the kind in line ` +
+        `${document.line()}. Decrypt the file first with 'sops decrypt', or leave it out.`,
+    );
+  }
+  // kubectl takes the last of two equal keys, and some charts rely on that. In Herald's resources,
+  // they mostly mean that a line with "---" is missing.
+  if (textOf(apiVersion).startsWith("metallb.io/")) document.refuseDuplicateKeys();
+  try {
+    return objectsIn(document.value, namespace);
+  } catch (error) {
+    if (!(error instanceof ShapeError)) throw error;
+    const why = `in the document that starts there, ${error.message}`;
+    throw new YamlError(why, document.line(), { cause: error });
+  }
+}
+
+/** The objects in a document, which can be a List. */
+function objectsIn(document: unknown, defaultNamespace: string): (FileManifest | OtherObject)[] {
   const { apiVersion, kind, items } = checked(anyObject, document);
   if (kind.endsWith("List") && items !== undefined) {
     // The items in a list of one kind, such as a ServiceList, needn't repeat it.
@@ -171,31 +238,54 @@ function objectsIn(document: unknown, defaultNamespace: string): (Manifest | str
     type.group === group && type.kind === kind;
   const list = CHANGEABLE_LISTS.find((each) => isOfKind(SNAPSHOT_SOURCES[each]));
   if (list === undefined) {
-    if (group !== "metallb.io" || Object.values(SNAPSHOT_SOURCES).some(isOfKind)) return [kind];
+    if (group !== "metallb.io" || Object.values(SNAPSHOT_SOURCES).some(isOfKind)) {
+      return [otherObject(group, kind, fieldsOf(document))];
+    }
     throw new ShapeError(`the kind ${JSON.stringify(kind)} isn't one of Herald's`);
   }
   const { metadata, spec } = checked(namedObject, document);
-  if (list === "services") checked(serviceObject, document);
+  if (list === "services") refuseMistakes(serviceObject, document);
   const { name, labels, annotations } = metadata;
   const namespace = typeOfList(list).namespaced
     ? metadata.namespace || defaultNamespace
     : undefined;
   const object = { metadata: { name, namespace, labels, annotations }, spec };
+  const lacksNamespace = namespace !== undefined && !metadata.namespace;
   // The cast is safe, because the nulls in a manifest only remove fields.
-  return [{ list, object: object as Manifest["object"] }];
+  return [
+    { list, object: object as FileManifest["object"], ...(lacksNamespace && { lacksNamespace }) },
+  ];
+}
+
+function otherObject(
+  group: string,
+  kind: string,
+  document: Readonly<Record<string, unknown>>,
+): OtherObject {
+  const { name, namespace, labels, annotations } = fieldsOf(document["metadata"]);
+  const textsIn = (value: unknown): Record<string, string> =>
+    Object.fromEntries(Object.entries(fieldsOf(value)).map(([key, each]) => [key, textOf(each)]));
+  const metadata = {
+    name: textOf(name),
+    ...(textOf(namespace) !== "" && { namespace: textOf(namespace) }),
+    labels: textsIn(labels),
+    annotations: textsIn(annotations),
+  };
+  return { group, kind, metadata, releases: releasesIn(group, kind, document) };
 }
 
 function checked<T extends v.GenericSchema>(schema: T, document: unknown): v.InferOutput<T> {
   const result = v.safeParse(schema, document, { abortEarly: true });
   if (result.success) return result.output;
-  const [issue] = result.issues;
-  throw new ShapeError(`${v.getDotPath(issue) ?? "the object"} ${issue.message}`);
+  throw shapeError(result.issues[0]);
 }
 
-/** The line, from 1, in which the content of a document starts. `index` counts from 0. */
-function firstLineOf(source: string, index: number): number {
-  const events = parseEvents(source, {});
-  const root = events.filter((_, at) => events[at - 1]?.type === EVENT_ID.DOCUMENT)[index];
-  const { start, valueStart } = fieldsOf(root);
-  return source.slice(0, Number(start ?? valueStart ?? 0)).split("\n").length;
+/** Like `checked`, but a placeholder can stand for a value of any type. */
+function refuseMistakes(schema: v.GenericSchema, document: unknown): void {
+  const issue = v.safeParse(schema, document).issues?.find(({ input }) => !isPlaceholder(input));
+  if (issue !== undefined) throw shapeError(issue);
+}
+
+function shapeError(issue: v.BaseIssue<unknown>): ShapeError {
+  return new ShapeError(`${v.getDotPath(issue) ?? "the object"} ${issue.message}`);
 }

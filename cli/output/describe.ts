@@ -71,9 +71,11 @@ export function describeEffect(effect: Effect): Block[] {
   return describeWith(effect, []);
 }
 
+const TONES = { error: "error", unknown: "warning", warning: "warning", note: "faint" } as const;
+
 function describeWith(finding: Effect, details: readonly string[]): Block[] {
   const { severity, subject, reason, message, nextStep } = finding;
-  const tone = severity === "note" ? "faint" : severity;
+  const tone = TONES[severity];
   const title = toned("strong", `${subject.kind} ${nameOf(subject)}: ${reason}`);
   return [
     paragraph([toned(tone, severity.toUpperCase()), "  ", title]),

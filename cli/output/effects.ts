@@ -1,7 +1,7 @@
 /** How the result of a prediction reads. */
 
 import { countOf, listOf } from "../../lib/wording.ts";
-import { PROBLEMS_FOUND } from "../context.ts";
+import { COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import type { Effect } from "../diagnosis/change/effect.ts";
 import { type Block, paragraph, sections, toned } from "./blocks.ts";
 import { describeEffect } from "./describe.ts";
@@ -16,29 +16,42 @@ export interface Prediction {
 
 /**
  * The result of a prediction: each effect, a summary, and the line on what wasn't checked. Its exit
- * code is 1 if there is an error. The JSON has all fields of `prediction`.
+ * code is 1 if there is an error, and else 2 if something is unknown. The JSON has all fields of
+ * `prediction`.
  *
  * @param summary Sentences that follow the number of errors and warnings.
  */
 export function predictionResult(prediction: Prediction, summary: string): Result {
   const { effects, notChecked } = prediction;
-  const isSafe = effects.every(({ severity }) => severity !== "error");
+  const count = (wanted: Effect["severity"]): number =>
+    effects.filter(({ severity }) => severity === wanted).length;
+  const [errors, unknowns, warnings] = [count("error"), count("unknown"), count("warning")];
+  const { verdict, tone, exitCode } = verdictOf(errors, unknowns);
+  const headline = [
+    verdict,
+    ...(unknowns === 0 ? [] : [countOf(unknowns, "unknown")]),
+    ...(warnings === 0 ? [] : [countOf(warnings, "warning")]),
+  ];
   const closing: Block[] = [
-    paragraph([toned(isSafe ? "good" : "error", headlineOf(effects)), ` ${summary}`]),
-    paragraph(`Not checked: ${listOf(notChecked, Infinity)}.`),
+    paragraph([toned(tone, `${headline.join(", ")}.`), ` ${summary}`]),
+    ...(notChecked.length === 0
+      ? []
+      : [paragraph(`Not checked: ${listOf(notChecked, Infinity)}.`)]),
   ];
   return {
-    data: { safe: isSafe, ...prediction },
+    data: { safe: exitCode === 0, ...prediction },
     blocks: sections(...effects.map(describeEffect), closing),
-    exitCode: isSafe ? 0 : PROBLEMS_FOUND,
+    exitCode,
   };
 }
 
-function headlineOf(effects: readonly Effect[]): string {
-  const count = (wanted: Effect["severity"]): number =>
-    effects.filter(({ severity }) => severity === wanted).length;
-  const errors = count("error") === 0 ? "No errors" : countOf(count("error"), "error");
-  return count("warning") === 0
-    ? `${errors}.`
-    : `${errors}, ${countOf(count("warning"), "warning")}.`;
+function verdictOf(
+  errors: number,
+  unknowns: number,
+): { verdict: string; tone: "error" | "warning" | "good"; exitCode: number } {
+  if (errors > 0) {
+    return { verdict: countOf(errors, "error"), tone: "error", exitCode: PROBLEMS_FOUND };
+  }
+  if (unknowns > 0) return { verdict: "Can't tell", tone: "warning", exitCode: COULD_NOT_FIND_OUT };
+  return { verdict: "No errors", tone: "good", exitCode: 0 };
 }

@@ -6,7 +6,7 @@
  * only if it's missing, or if the value has changed. So a user's edit stays, and no other program
  * has to fight for a field. The objects have no owner, and nothing deletes them.
  */
-import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
+import { LAST_APPLIED_SPEC, LAYER2_ADDRESSES_NAME } from "../../lib/config/annotations.ts";
 import { VALID } from "../../lib/config/check-each.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { CorrectionBackoff } from "../../lib/kube/backoff.ts";
@@ -25,7 +25,7 @@ import {
 import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
 
 /** Name of both objects. The chart's Role allows no other. */
-const NAME = "herald";
+const NAME = LAYER2_ADDRESSES_NAME;
 const KEY = "layer2Addresses";
 /**
  * Changes within this time are handled once. A deleted or edited object stays wrong for at least

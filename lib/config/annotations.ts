@@ -180,3 +180,6 @@ function bigrams(key: string): string[] {
   const letters = [...key.slice(key.indexOf("/") + 1).toLowerCase()];
   return letters.map((letter, index) => letter + (letters[index + 1] ?? ""));
 }
+
+/** The name of the IPAddressPool and the L2Advertisement of the Helm value `layer2Addresses`. */
+export const LAYER2_ADDRESSES_NAME = "herald";

@@ -1,5 +1,6 @@
 /** The table of docs/reference/limits.md, from the constants that enforce the limits. */
 
+import { MAX_ALIASED_VALUES } from "../../cli/input/yaml-documents.ts";
 import { WEBHOOK_LIMITS } from "../../controller/webhook/port-limits.ts";
 import { MAX_CONDITION_MESSAGE } from "../../lib/assignment/conditions.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
@@ -79,6 +80,11 @@ const LIMITS: readonly {
     what: "Events with the same reason that one pod of Herald records about one object",
     limit: EVENT_BURST,
     effect: `One more every ${EVENT_REFILL_MS / 60_000} minutes. The others are dropped`,
+  },
+  {
+    what: "Values that the YAML aliases of one file repeat",
+    limit: MAX_ALIASED_VALUES,
+    effect: "`simulate` refuses the file",
   },
 ];
 

@@ -1,43 +1,28 @@
 /** The objects of a cluster after a user's change, before Herald has reacted to it. */
 
 import { isDeepStrictEqual } from "node:util";
-import { LAST_APPLIED_SPEC } from "../../../lib/config/annotations.ts";
 import type { Snapshot, SnapshotLists } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { type CustomResource, keyOf, type Service } from "../../../lib/kube/objects.ts";
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import { isSliceOfAny } from "../../../lib/placement/object-info.ts";
-import { sessionStatus } from "../../../lib/status/parse-statuses.ts";
 import { appliedObject } from "./applied-object.ts";
-import {
-  CHANGEABLE_LISTS,
-  type ChangeableList,
-  CONFIGURATION_LISTS,
-  type Manifest,
-} from "./manifest.ts";
-import { assumedSlices, hasUnknownPods, withClusterIps } from "./service-defaults.ts";
+import { KnownPods } from "./known-pods.ts";
+import { knownSessions } from "./known-sessions.ts";
+import { CHANGEABLE_LISTS, type ChangeableList, type Manifest } from "./manifest.ts";
+import { withClusterIps } from "./service-defaults.ts";
 
 /** The objects that a user applies, in order, and those that they delete. */
 export interface ProposedChange {
   readonly applied: readonly Manifest[];
   readonly deleted: readonly Manifest[];
+  /** The new Services that take the place of a deleted one, all as "namespace/name". */
+  readonly renamed?: ReadonlyMap<string, readonly string[]>;
+  /** Herald's class afterward, which is empty for none. Undefined leaves it as it is. */
+  readonly loadBalancerClass?: string | undefined;
 }
 
 /** The label that the API server gives each Namespace. */
 const NAME_LABEL = "kubernetes.io/metadata.name";
-
-/**
- * Herald's configuration that the manifests lack. The objects of the Helm value `layer2Addresses`
- * don't count, because the controller creates them.
- */
-export function prunedObjects(snapshot: Snapshot, applied: readonly Manifest[]): Manifest[] {
-  return CONFIGURATION_LISTS.flatMap((list) => {
-    const named = keysIn(list, applied);
-    return snapshot[list]
-      .filter((object) => !named.has(keyOf(object)))
-      .filter(({ metadata }) => metadata.annotations?.[LAST_APPLIED_SPEC] === undefined)
-      .map((object) => ({ list, object }));
-  });
-}
 
 /** The keys of the manifests that belong in one list of a snapshot. */
 export function keysIn(list: ChangeableList, manifests: readonly Manifest[]): Set<string> {
@@ -60,28 +45,20 @@ export function changedSnapshot(
       ? withClusterIps(service, stored.get(keyOf(service)), clusterFamilies)
       : service,
   );
-  const withUnknownPods = services.filter(
-    (service) => applied.has(keyOf(service)) && hasUnknownPods(service, stored.get(keyOf(service))),
-  );
-  const replaced = new Set(withUnknownPods.map(keyOf));
-  // A session of a changed peer starts again, so its present state says nothing.
-  const samePeers = lists.bgpPeers
-    .filter((peer) => snapshot.bgpPeers.some((each) => hasSameSpec(each, peer)))
-    .map(({ metadata }) => metadata.name);
+  const pods = new KnownPods(snapshot);
+  const endpointSlices = [
+    ...snapshot.endpointSlices.filter((slice) => !isSliceOfAny(slice, applied)),
+    ...services
+      .filter((service) => applied.has(keyOf(service)))
+      .flatMap((service) => pods.slicesOf(service, lists.nodes)),
+  ];
   return {
     ...snapshot,
     ...lists,
     services,
     namespaces: namespacesFor(services, lists.namespaces),
-    endpointSlices: [
-      ...withoutPodsOn(keysIn("nodes", change.deleted), snapshot.endpointSlices).filter(
-        (slice) => !isSliceOfAny(slice, replaced),
-      ),
-      ...withUnknownPods.flatMap((service) => assumedSlices(service, lists.nodes)),
-    ],
-    bgpSessions: snapshot.bgpSessions.filter((each) =>
-      samePeers.includes(sessionStatus(each).bgpPeer),
-    ),
+    endpointSlices: withoutPodsOn(keysIn("nodes", change.deleted), endpointSlices),
+    bgpSessions: knownSessions(snapshot, lists.bgpPeers),
   };
 }
 

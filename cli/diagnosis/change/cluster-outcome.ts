@@ -22,6 +22,8 @@ import { parseConfig } from "../../../lib/config/parse-config.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { type CustomResource, keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { formatIpAddress, type IpAddress, sameAddresses } from "../../../lib/net/ip-address.ts";
+import { nonEmpty } from "../../../lib/non-empty.ts";
+import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 import { Outcomes } from "../serving/outcomes.ts";
 import { type ClusterView, viewOf } from "../view/cluster-view.ts";
 
@@ -59,13 +61,20 @@ export interface ClusterOutcome {
  *
  * @param stored Its snapshot needs all Namespaces if a pool selects namespaces by label.
  * @param changed The objects after a change that the running programs then see.
+ * @param lbClass Herald's class after that change. It's empty for none.
  */
-export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutcome {
-  const { config, speakers } = stored.cluster.parts;
+export function outcomeOf(
+  stored: ClusterView,
+  changed?: Snapshot,
+  lbClass = classOf(stored),
+): ClusterOutcome {
+  const { config, speakers: running } = stored.cluster.parts;
+  const loadBalancerClass = nonEmpty(lbClass);
+  const speakers = { ...running, settings: { ...running.settings, loadBalancerClass } };
   const snapshot = changed ?? stored.snapshot;
   const remembered = rememberedIn(stored.snapshot.pools, Date.parse(snapshot.at));
   const { services: settled, allocator } = settle(inputOf(stored.snapshot, config), {
-    lbClass: speakers.settings.loadBalancerClass,
+    lbClass: loadBalancerClass,
     at: snapshot.at,
     remembered,
     changed: changed && inputOf(changed, parseConfig(changed, config).config),
@@ -84,6 +93,11 @@ export function outcomeOf(stored: ClusterView, changed?: Snapshot): ClusterOutco
     ? { ...stored, snapshot: { ...snapshot, pools } }
     : viewOf({ ...snapshot, services: objects, pools }, speakers, changed && stored);
   return { services, serving: new Outcomes(view), allocator };
+}
+
+/** Herald's loadBalancerClass. It's empty if there is none. */
+export function classOf({ cluster }: ClusterView): string {
+  return cluster.parts.speakers.settings.loadBalancerClass ?? "";
 }
 
 /** The text with `substitute` in the place of each IP that `isHidden` selects. */
@@ -120,7 +134,7 @@ function withCounters(pool: CustomResource, { pools }: Allocator): CustomResourc
       [`available${family}`, Number(available)],
     ];
   });
-  return { ...pool, status: Object.fromEntries(counters) };
+  return { ...pool, status: { ...fieldsOf(pool.status), ...Object.fromEntries(counters) } };
 }
 
 function requestedBy(parsed: ServiceRequest): string[] {

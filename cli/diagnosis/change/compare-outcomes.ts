@@ -10,7 +10,12 @@ import { familyOf } from "../../../lib/net/ip-address.ts";
 import { listOf } from "../../../lib/wording.ts";
 import { lossOf, type Outcomes } from "../serving/outcomes.ts";
 import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
-import { type AssignedService, type ClusterOutcome, withoutAddresses } from "./cluster-outcome.ts";
+import {
+  type AssignedService,
+  classOf,
+  type ClusterOutcome,
+  withoutAddresses,
+} from "./cluster-outcome.ts";
 import { bySeverity, type Effect } from "./effect.ts";
 import { newProblems } from "./new-problems.ts";
 import { resourceEffects, UNKNOWN_NAME } from "./resource-effects.ts";
@@ -20,8 +25,10 @@ export interface Comparison {
   readonly before: ClusterOutcome;
   readonly after: ClusterOutcome;
   /** The Services ("namespace/name") that the change deletes by name. */
-  readonly deleted?: ReadonlySet<string>;
-  readonly serviceCidrs?: readonly CustomResource[];
+  readonly deleted: ReadonlySet<string>;
+  /** The new Services that take the place of a deleted one. */
+  readonly renamed: ReadonlyMap<string, readonly string[]>;
+  readonly serviceCidrs: readonly CustomResource[];
 }
 
 const MODES = { layer2: "in layer 2 mode", bgp: "over BGP" } as const;
@@ -38,21 +45,77 @@ export function compareOutcomes(comparison: Comparison): Effect[] {
   const keys = new Set([...before.services.keys(), ...after.services.keys()]);
   const ofServices = [...keys].sort(compareText).flatMap((key) => {
     const [former, next] = [before.services.get(key), after.services.get(key)];
+    const isAskedFor = existing.has(key) || deleted.has(key);
     const effects =
       next === undefined
-        ? [releaseEffect(former, existing.has(key) || deleted?.has(key) === true)]
+        ? [
+            renameEffect(key, comparison) ??
+              classEffect(key, comparison) ??
+              releaseEffect(former, isAskedFor),
+          ]
         : [
-            addressEffect({ before: former, after: next }, before),
+            classEffect(key, comparison) ?? addressEffect({ before: former, after: next }, before),
             trafficEffect(next, comparison) ?? modeEffect(key, comparison, hasUnknownName),
           ];
     const subject = { kind: "Service", ...splitKey(key) };
     return effects.flatMap((effect) => (effect === undefined ? [] : { ...effect, subject }));
   });
-  return bySeverity([
-    ...ofResources,
-    ...ofServices,
-    ...newProblems(before, after, comparison.serviceCidrs ?? []),
-  ]);
+  const told = new Set(
+    ofServices.map(({ subject, reason }) => `${keyOf({ metadata: subject })} ${reason}`),
+  );
+  const ofChecks = newProblems(before, after, comparison.serviceCidrs).filter(
+    ({ subject, reason }) => !told.has(`${keyOf({ metadata: subject })} ${reason}`),
+  );
+  return bySeverity([...ofResources, ...ofServices, ...ofChecks]);
+}
+
+/**
+ * The effect on a renamed Service whose IP no successor requests. Tools create the new Service
+ * before they prune the old one, so it never gets that IP by chance.
+ */
+function renameEffect(
+  key: string,
+  { before, after, renamed }: Comparison,
+): ServiceEffect | undefined {
+  const successors = renamed.get(key);
+  if (successors === undefined) return undefined;
+  const kept = successors
+    .flatMap((each) => after.services.get(each) ?? [])
+    .flatMap(({ addresses, chosen }) => addresses.filter((each) => !chosen.includes(each)));
+  const lost = listOf(heldBy(before.services.get(key)).filter((each) => !kept.includes(each)));
+  if (lost === "") return undefined;
+  return {
+    severity: "error",
+    reason: "ChangesAddress",
+    message: `Would be replaced by ${listOf(successors)}, which wouldn't get ${lost}.`,
+    nextStep: `To keep ${lost}, request it with the annotation metallb.io/loadBalancerIPs.`,
+  };
+}
+
+/** The effect on a Service that loses an IP, because Herald gets another class. */
+function classEffect(key: string, { before, after }: Comparison): ServiceEffect | undefined {
+  const { view } = after.serving;
+  if (classOf(before.serving.view) === classOf(view)) return undefined;
+  const [former, next] = [before.services.get(key), after.services.get(key)];
+  const effect = {
+    severity: "error",
+    nextStep: "Check the Helm value loadBalancerClass.",
+  } as const;
+  if (next === undefined) {
+    const held = listOf(heldBy(former));
+    const stays = view.snapshot.services.some(
+      (each) => keyOf(each) === key && each.spec.type === "LoadBalancer",
+    );
+    const message = `Would no longer be announced at ${held}, as Herald's class would change.`;
+    return held !== "" && stays
+      ? { ...effect, reason: "OtherLoadBalancerClass", message }
+      : undefined;
+  }
+  const lost = listOf(next.stored.filter((each) => !next.addresses.includes(each)));
+  const message = `Would lose ${lost} of another load balancer, as Herald would take it over.`;
+  return former === undefined && lost !== ""
+    ? { ...effect, reason: "LosesAddress", message }
+    : undefined;
 }
 
 /** The effect on a Service that is gone, or no longer wants an IP from Herald. */

@@ -1,6 +1,7 @@
 /** The objects of a user's files, and the kinds whose changes can be predicted. */
 
 import { SNAPSHOT_SOURCES } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import type { KubeObject, ResourceType } from "../../../lib/kube/objects.ts";
 
 /** The lists of a snapshot that hold Herald's configuration. */
@@ -38,4 +39,10 @@ export function typeOfList(list: ChangeableList): ResourceType<KubeObject> {
 /** Whether the list holds a kind of Herald's configuration. */
 export function isConfiguration(list: ChangeableList): boolean {
   return CONFIGURATION_LISTS.some((each) => each === list);
+}
+
+/** The object of a manifest, as the subject of an effect. */
+export function subjectOf({ list, object }: Manifest): Problem["subject"] {
+  const { name, namespace } = object.metadata;
+  return { kind: typeOfList(list).kind, ...(namespace !== undefined && { namespace }), name };
 }

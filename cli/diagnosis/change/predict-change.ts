@@ -4,11 +4,13 @@ import { parseConfig } from "../../../lib/config/parse-config.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { type CustomResource, keyOf } from "../../../lib/kube/objects.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
+import { assumptionEffects } from "./assumptions.ts";
 import { changedSnapshot, keysIn, type ProposedChange } from "./changed-snapshot.ts";
 import { outcomeOf } from "./cluster-outcome.ts";
 import { compareOutcomes } from "./compare-outcomes.ts";
 import { bySeverity, type Effect } from "./effect.ts";
-import { isConfiguration, type Manifest, typeOfList } from "./manifest.ts";
+import { KnownPods } from "./known-pods.ts";
+import { isConfiguration, type Manifest, subjectOf } from "./manifest.ts";
 import { clusterFamiliesOf } from "./service-defaults.ts";
 
 /** The result of `predictChange`. */
@@ -16,6 +18,9 @@ export interface ChangePrediction {
   readonly effects: readonly Effect[];
   /** How many Services want an IP from Herald before or after the change. */
   readonly serviceCount: number;
+  /** The Services ("namespace/name") with an IP, but with a selector that none has today. */
+  readonly servicesWithAssumedPods: readonly string[];
+  readonly views: { readonly before: ClusterView; readonly after: ClusterView };
 }
 
 /** Whether the outcome depends on the labels of Namespaces, before or after the change. */
@@ -36,7 +41,7 @@ export function needsNamespaces({ pools }: Snapshot, { applied }: ProposedChange
  */
 export function predictChange(
   view: ClusterView,
-  { applied, deleted }: ProposedChange,
+  { applied, deleted, renamed = new Map(), loadBalancerClass }: ProposedChange,
   serviceCidrs: readonly CustomResource[] = [],
 ): ChangePrediction {
   const { snapshot } = view;
@@ -47,14 +52,24 @@ export function predictChange(
     { applied: applied.filter((each) => !isMisplaced(each)), deleted },
     clusterFamiliesOf(snapshot, serviceCidrs),
   );
-  const [before, after] = [outcomeOf(view), outcomeOf(view, changed)];
+  const [before, after] = [outcomeOf(view), outcomeOf(view, changed, loadBalancerClass)];
+  const comparison = { before, after, deleted: keysIn("services", deleted), renamed, serviceCidrs };
+  const pods = new KnownPods(snapshot);
   const effects = [
     ...applied.filter(isMisplaced).map((each) => misplacedEffect(each, snapshot.namespace)),
     ...missingObjects(snapshot, deleted).map(missingEffect),
-    ...compareOutcomes({ before, after, deleted: keysIn("services", deleted), serviceCidrs }),
+    ...compareOutcomes(comparison),
+    ...assumptionEffects(comparison, pods),
   ];
   const keys = new Set([...before.services.keys(), ...after.services.keys()]);
-  return { effects: bySeverity(effects), serviceCount: keys.size };
+  return {
+    effects: bySeverity(effects),
+    serviceCount: keys.size,
+    servicesWithAssumedPods: [...after.services]
+      .filter(([, { object }]) => !pods.knowsPodsOf(object))
+      .map(([key]) => key),
+    views: { before: view, after: after.serving.view },
+  };
 }
 
 /** The objects that the change deletes, but that the snapshot doesn't have. */
@@ -62,11 +77,6 @@ export function missingObjects(snapshot: Snapshot, deleted: readonly Manifest[])
   return deleted.filter(
     ({ list, object }) => !snapshot[list].some((each) => keyOf(each) === keyOf(object)),
   );
-}
-
-function subjectOf({ list, object }: Manifest): Effect["subject"] {
-  const { name, namespace } = object.metadata;
-  return { kind: typeOfList(list).kind, ...(namespace !== undefined && { namespace }), name };
 }
 
 function missingEffect(manifest: Manifest): Effect {

@@ -1,19 +1,12 @@
-/** What Kubernetes adds to a Service that is applied: its IP families, and its endpoints. */
+/** What Kubernetes adds to a Service that is applied: its IP families. */
 
-import { isDeepStrictEqual } from "node:util";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import {
-  type CustomResource,
-  type EndpointSlice,
-  type Node,
-  type Service,
-  SLICE_SERVICE_LABEL,
-} from "../../../lib/kube/objects.ts";
+import type { CustomResource, Service } from "../../../lib/kube/objects.ts";
 import { familyOf, type IpFamily } from "../../../lib/net/ip-address.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 
 /** Stand-ins for a cluster IP or a pod's IP, of which only the family matters. */
-const ANY_ADDRESS = { IPv4: "0.0.0.0", IPv6: "::" } as const;
+export const ANY_ADDRESS = { IPv4: "0.0.0.0", IPv6: "::" } as const;
 
 /**
  * The IP families of the cluster's Services, the primary one first.
@@ -60,32 +53,6 @@ export function withClusterIps(
   const ipFamilies = ipFamilyPolicy === "SingleStack" ? all.slice(0, 1) : all;
   const clusterIPs = ipFamilies.map((family) => ANY_ADDRESS[family]);
   return { ...service, spec: { ...spec, ipFamilyPolicy, ipFamilies, clusterIPs } };
-}
-
-/** Whether the Service's EndpointSlices say nothing about the pods that it has after the change. */
-export function hasUnknownPods(service: Service, stored: Service | undefined): boolean {
-  return !stored || !isDeepStrictEqual(service.spec.selector ?? {}, stored.spec.selector ?? {});
-}
-
-/** EndpointSlices that give the Service a ready pod on each node, which is the best case. */
-export function assumedSlices(
-  { metadata, spec }: Service,
-  nodes: readonly Node[],
-): EndpointSlice[] {
-  return (spec.ipFamilies ?? []).map((addressType) => ({
-    metadata: {
-      ...metadata,
-      name: `${metadata.name}-${addressType}`,
-      labels: { [SLICE_SERVICE_LABEL]: metadata.name },
-    },
-    addressType,
-    ports: spec.ports ?? [],
-    endpoints: nodes.map(({ metadata: { name } }) => ({
-      addresses: [ANY_ADDRESS[addressType]],
-      nodeName: name,
-      conditions: { ready: true },
-    })),
-  }));
 }
 
 function clusterIpsOf({ spec }: Service): string[] {

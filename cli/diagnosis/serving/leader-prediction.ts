@@ -67,10 +67,15 @@ export class LeaderPrediction {
     return [...this.#priorities.keys()];
   }
 
-  /** Whether the node is in the subnet of a VIP. Undefined if its speaker doesn't report that. */
-  isInSubnet(node: string | undefined): boolean | undefined {
+  /**
+   * Whether the node is in the subnet of a VIP. Undefined if its speaker doesn't report that.
+   *
+   * @param only limits the question to this VIP of the group
+   */
+  isInSubnet(node: string | undefined, only?: string): boolean | undefined {
     const candidate = this.#group.candidates.find((each) => each.node === node);
-    const score = candidate && this.#scoreOf(candidate);
+    const vips = this.#vips.filter(({ text }) => text === (only ?? text));
+    const score = candidate && interfaceScoreOf(candidate, vips, this.#cluster);
     return score === undefined ? undefined : score >= INTERFACE_SCORES.inSubnet;
   }
 

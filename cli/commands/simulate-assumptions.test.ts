@@ -1,0 +1,180 @@
+import { describe, expect, test } from "vitest";
+import {
+  endpoints,
+  resource,
+  service,
+  session,
+  speakerStatus,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import type { CustomResource } from "../../lib/kube/objects.ts";
+import {
+  FOR_ALL_POOLS,
+  IPS,
+  judge,
+  manifest,
+  own,
+  PEER,
+  pool,
+  run,
+  stored,
+} from "../simulate-change-fake.ts";
+
+const NODES = ["node1", "node2", "node3"];
+const WEB = { services: [stored("web", "10.0.0.1")] };
+const UNKNOWN = [2, "unknown web Assumption"];
+const IN_SUBNET = NODES.map((node) =>
+  speakerStatus(node, { interfaces: [{ name: "eth0", addresses: ["10.0.0.250/24"] }] }),
+);
+
+function sessionOf(bgpPeer: string, node: string, state: string): CustomResource {
+  const { metadata, status } = session(node, state);
+  return {
+    metadata: { ...metadata, name: `${node}-${bgpPeer}` },
+    status: { ...Object(status), bgpPeer },
+  };
+}
+
+describe("a BGP session", () => {
+  const SPARE = { ...PEER, peerAddress: "10.0.0.253" };
+  const DEFAULTS = { peerPort: 179, disableMP: false, passwordSecret: {} };
+  const routed: Partial<Snapshot> = {
+    ...WEB,
+    l2Advertisements: [],
+    bgpAdvertisements: [resource("bgp", {})],
+    bgpPeers: [
+      resource("router", { ...PEER, ...DEFAULTS }),
+      resource("spare", { ...SPARE, ...DEFAULTS }),
+    ],
+    bgpSessions: [
+      sessionOf("router", "node1", "Established"),
+      ...NODES.map((node) => sessionOf("spare", node, "Connect")),
+    ],
+  };
+  const peer = (spec: object, name = "router"): object =>
+    own("BGPPeer", name, { ...PEER, ...spec });
+  const to = (name: string): object => own("BGPAdvertisement", "bgp", { peers: [name] });
+  const labeled = (name: string): object => ({
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name, labels: { bgp: "yes" } },
+  });
+  const nodeSelectors = [{ matchLabels: { bgp: "yes" } }];
+
+  test.each<[string, object[], unknown[]]>([
+    ["an unchanged peer without the defaults", [peer({})], [0]],
+    ["another hold time", [peer({ holdTime: "9s" })], [0]],
+    ["a second router", [peer({ peerAddress: "10.0.0.252" }, "second")], [0]],
+    ["another ASN", [peer({ peerASN: 64_531 })], UNKNOWN],
+    ["another own ASN", [peer({ myASN: 64_521 })], UNKNOWN],
+    ["another address", [peer({ peerAddress: "10.0.0.245" })], UNKNOWN],
+    ["another port", [peer({ peerPort: 197 })], UNKNOWN],
+    ["a password", [peer({ password: "s3cret" })], UNKNOWN],
+    ["only a node with a session", [peer({ nodeSelectors }), labeled("node1")], [0]],
+    ["only a node without one", [peer({ nodeSelectors }), labeled("node2")], UNKNOWN],
+    ["only a new peer", [peer({ peerAddress: "10.0.0.252" }, "new"), to("new")], UNKNOWN],
+    [
+      "only a peer that is down",
+      [peer(SPARE, "spare"), to("spare")],
+      [1, "error web NoLongerAnnounced"],
+    ],
+    [
+      "only that peer, but changed",
+      [peer({ ...SPARE, holdTime: "9s" }, "spare"), to("spare")],
+      UNKNOWN,
+    ],
+  ])("%s", async (_, objects, expected) => {
+    expect(await judge("apply -f file", objects, routed)).toEqual(expected);
+  });
+
+  test("a renamed peer keeps its sessions", async () => {
+    const objects = [pool("pool", "10.0.0.0/24"), peer({}, "core"), to("core")];
+    expect(await judge("apply -f file --prune", objects, routed)).toEqual([0]);
+  });
+
+  test("without session states, only the stored peers count as accepted", async () => {
+    const cluster = { ...routed, bgpPeers: [resource("router", PEER)], bgpSessions: [] };
+    expect(await judge("apply -f file", [peer({ holdTime: "9s" })], cluster)).toEqual([0]);
+    expect(await judge("apply -f file", [peer({ peerASN: 1 })], cluster)).toEqual(UNKNOWN);
+  });
+
+  test("layer 2 mode is a substitute only in the IP's subnet", async () => {
+    const both = { ...routed, l2Advertisements: [resource("all", {})], speakerStatuses: IN_SUBNET };
+    const typo = [peer({ peerASN: 64_531 })];
+    expect(await judge("apply -f file", typo, both)).toEqual([0]);
+    const pools = [resource("pool", { addresses: ["10.9.0.0/24"] })];
+    const outside = { ...both, pools, services: [stored("web", "10.9.0.1")] };
+    expect(await judge("apply -f file", typo, outside)).toEqual(UNKNOWN);
+  });
+
+  test("the message names the peer and the flag, which accepts no harm", async () => {
+    const typo = [peer({ password: "s3cret" })];
+    const { out } = await run("apply -f file", typo, routed);
+    expect(out).toMatch(
+      /UNKNOWN {2}Service default\/web.*BGPPeer "router".*--accept-assumptions.*Can't tell/s,
+    );
+    expect(out).not.toContain("s3cret");
+    const words = "apply -f file --accept-assumptions";
+    expect(await judge(words, typo, routed)).toEqual([0, "warning web Assumption"]);
+    expect((await judge(words, [to("spare")], routed))[0]).toBe(1);
+  });
+});
+
+describe("the pods of a Service", () => {
+  const http = { name: "http", port: 80, targetPort: "http" };
+  const cluster: Partial<Snapshot> = {
+    services: [
+      ...WEB.services.map((each) => ({ ...each, spec: { ...each.spec, ports: [http] } })),
+      service("canary", undefined, { type: "ClusterIP", ports: [http] }),
+    ],
+    endpointSlices: ["web", "canary"].map((name) => ({
+      ...endpoints(name, "node1"),
+      ports: [{ name: "http", port: 8080 }],
+    })),
+  };
+
+  test.each<[string, object, unknown[]]>([
+    ["no change", {}, [0]],
+    ["another selector", { selector: { app: "wbe" } }, UNKNOWN],
+    ["the selector of a Service with ready pods", { selector: { app: "canary" } }, [0]],
+    ["another target port", { ports: [{ ...http, targetPort: "htpp" }] }, UNKNOWN],
+    ["the number of the named target port", { ports: [{ ...http, targetPort: 8080 }] }, [0]],
+    ["another name of the port", { ports: [{ ...http, name: "web" }] }, [0]],
+    ["a further port", { ports: [http, { name: "tls", port: 443, targetPort: "tls" }] }, [0]],
+    ["only a new port", { ports: [{ port: 443 }] }, UNKNOWN],
+  ])("%s", async (_, spec, expected) => {
+    const objects = [manifest("web", {}, { ports: [http], ...spec })];
+    expect(await judge("apply -f file", objects, cluster)).toEqual(expected);
+  });
+
+  test("a Service without ready pods has nothing to lose", async () => {
+    const objects = [manifest("web", {}, { selector: { app: "new" } })];
+    expect(await judge("apply -f file", objects, { ...WEB, endpointSlices: [] })).toEqual([0]);
+  });
+});
+
+describe("a subnet that no node has", () => {
+  const move = [pool("far", "10.9.0.0/24"), FOR_ALL_POOLS, manifest("web", { [IPS]: "10.9.0.7" })];
+
+  test("is an assumption", async () => {
+    const cluster = { ...WEB, speakerStatuses: IN_SUBNET };
+    expect(await judge("apply -f file", move, cluster)).toEqual([
+      ...UNKNOWN,
+      "note web ChangesAddress",
+    ]);
+  });
+
+  test("holds if a Service is served in that range today", async () => {
+    const db = stored("db", "10.9.0.1", { "metallb.io/ip-allocated-from-pool": "far" });
+    const cluster = {
+      services: [...WEB.services, db],
+      pools: [
+        resource("pool", { addresses: ["10.0.0.0/24"] }),
+        resource("far", { addresses: ["10.9.0.0/24"] }),
+      ],
+      l2Advertisements: [resource("layer2", {})],
+      speakerStatuses: IN_SUBNET,
+    };
+    expect(await judge("apply -f file", move, cluster)).toEqual([0, "note web ChangesAddress"]);
+  });
+});

@@ -1,0 +1,152 @@
+/**
+ * Finds the Services that are served now, and after a change only if an assumption holds. A
+ * prediction assumes the best: that a router accepts a new session, that a new selector finds pods,
+ * and that clients find an IP in any subnet.
+ */
+
+import { type Service, splitKey } from "../../../lib/kube/objects.ts";
+import { familyOf, parseIpAddress, rangeContains } from "../../../lib/net/ip-address.ts";
+import { listOf } from "../../../lib/wording.ts";
+import type { Outcomes } from "../serving/outcomes.ts";
+import { withoutAddresses } from "./cluster-outcome.ts";
+import type { Comparison } from "./compare-outcomes.ts";
+import type { Effect } from "./effect.ts";
+import { type KnownPods, targetOf } from "./known-pods.ts";
+import { termsOf } from "./known-sessions.ts";
+
+/** The reason of an effect that the flag --accept-assumptions makes a warning. */
+export const ASSUMPTION = "Assumption";
+
+/** One effect for each Service whose traffic would rest on an assumption that is new. */
+export function assumptionEffects(
+  { before, after, renamed }: Comparison,
+  pods: KnownPods,
+): Effect[] {
+  const paths = new KnownPaths(before.serving);
+  const formerKeys = new Map([...renamed].flatMap(([old, keys]) => keys.map((key) => [key, old])));
+  return [...after.services].flatMap(([key, { object, chosen }]): Effect[] => {
+    const formerKey = formerKeys.get(key) ?? key;
+    const former = before.services.get(formerKey)?.object;
+    const [was, is] = [servedIn(before.serving, formerKey), servedIn(after.serving, key)];
+    if (former === undefined || was.length === 0 || is.length === 0) return [];
+    const workedBefore = (address: string): boolean =>
+      was.some(
+        (each) =>
+          familyOf(each) === familyOf(address) &&
+          paths.doubtAbout(formerKey, each, before.serving) === undefined,
+      );
+    const ofPaths = is.flatMap((address) => {
+      const doubt = paths.doubtAbout(key, address, after.serving);
+      return doubt !== undefined && workedBefore(address) ? doubt : [];
+    });
+    const conditions = [...new Set(ofPaths), ...doubtsAboutPods(former, object, pods)];
+    if (conditions.length === 0) return [];
+    const message = `Would be served only if ${conditions.join(", and if ")}.`;
+    return [
+      {
+        severity: "unknown",
+        subject: { kind: "Service", ...splitKey(key) },
+        reason: ASSUMPTION,
+        message: withoutAddresses(message, (each) => chosen.includes(each), "its new IP"),
+        nextStep: "Look for a typing mistake. If you mean the change, add --accept-assumptions.",
+      },
+    ];
+  });
+}
+
+function servedIn(outcomes: Outcomes, key: string): string[] {
+  const { addresses, unserved } = outcomes.of(key);
+  return addresses.filter((each) => !unserved.includes(each));
+}
+
+function doubtsAboutPods(former: Service, next: Service, pods: KnownPods): string[] {
+  if (!pods.knowsPodsOf(next)) return ["ready pods match its new selector"];
+  const unknown = pods.unknownPortsOf(next);
+  // A further port takes nothing away.
+  const needed =
+    unknown.length === next.spec.ports?.length
+      ? unknown
+      : unknown.filter(({ port, protocol = "TCP" }) =>
+          former.spec.ports?.some(
+            (each) => each.port === port && (each.protocol ?? "TCP") === protocol,
+          ),
+        );
+  const targets = new Set(needed.map((port) => JSON.stringify(targetOf(port))));
+  return needed.length === 0
+    ? []
+    : [`its pods listen on the new target port ${listOf([...targets])}`];
+}
+
+/** The ways on which traffic reaches the nodes today. */
+class KnownPaths {
+  readonly #now: Outcomes;
+  /** The IPs that only a node outside their subnet announces, so a router must have a route. */
+  #routed: readonly string[] | undefined;
+
+  constructor(now: Outcomes) {
+    this.#now = now;
+  }
+
+  /**
+   * What has to be true for traffic to reach a served address, as a clause. Undefined if the
+   * cluster shows that it is.
+   */
+  doubtAbout(key: string, address: string, outcomes: Outcomes): string | undefined {
+    const { layer2, bgp } = outcomes.of(key);
+    const peers = bgp.includes(address) ? this.#unprovenPeers(key, address, outcomes) : undefined;
+    if (peers?.length === 0) return undefined;
+    const isInLayer2 = layer2.includes(address);
+    if (isInLayer2 && !isOutsideSubnet(key, address, outcomes)) return undefined;
+    if (isInLayer2 && this.#isRouted(address)) return undefined;
+    if (peers === undefined) {
+      return `a router sends the traffic of ${address} to a node that isn't in that subnet`;
+    }
+    const names = listOf(peers.map((name) => `"${name}"`));
+    return `a router accepts a session of the BGPPeer ${names}, which none has accepted yet`;
+  }
+
+  /** The BGPPeers that would get the route. Empty if one of their sessions is known to work. */
+  #unprovenPeers(key: string, address: string, { view, bgp }: Outcomes): string[] {
+    const entry = view.services.get(key);
+    const family = familyOf(address);
+    const names = new Set<string>();
+    for (const { node, announcements } of entry === undefined ? [] : bgp.advertisersOf(entry)) {
+      for (const peer of node.peers) {
+        const own = announcements.filter(({ ip }) => ip === address);
+        if (!own.some((each) => bgp.reaches(node.name, peer, each))) continue;
+        const session = view.cluster
+          .sessionsOf(node.name)
+          .find((each) => each.bgpPeer === peer.name);
+        if (session?.nextHops[family] !== undefined) return [];
+        if (this.#isUnreported(termsOf(peer))) return [];
+        names.add(peer.name);
+      }
+    }
+    return [...names];
+  }
+
+  /** With MetalLB's CRDs, no session has a state, so each stored peer counts as accepted. */
+  #isUnreported(terms: string): boolean {
+    const { sessions, bgp } = this.#now.view.cluster.parts;
+    return sessions.length === 0 && bgp.peers.values().some((each) => termsOf(each) === terms);
+  }
+
+  /** Whether the address is in a range of a pool that a router sends to the nodes today. */
+  #isRouted(address: string): boolean {
+    const now = this.#now;
+    this.#routed ??= [...now.view.services.keys()].flatMap((key) => {
+      const { layer2, bgp } = now.of(key);
+      return layer2.filter((each) => !bgp.includes(each) && isOutsideSubnet(key, each, now));
+    });
+    const ip = parseIpAddress(address);
+    const ranges = [...now.view.cluster.parts.config.pools.values()].flatMap((each) => each.ranges);
+    const range = ranges.find((each) => rangeContains(each, ip));
+    return (
+      range !== undefined && this.#routed.some((each) => rangeContains(range, parseIpAddress(each)))
+    );
+  }
+}
+
+function isOutsideSubnet(key: string, address: string, outcomes: Outcomes): boolean {
+  return outcomes.electionOf(key)?.isInSubnet(outcomes.leaderOf(key), address) === false;
+}

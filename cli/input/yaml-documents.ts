@@ -1,0 +1,110 @@
+/** Reads YAML as kubectl does. */
+
+import {
+  boolYaml11Tag,
+  constructFromEvents,
+  CORE_SCHEMA,
+  EVENT_ID,
+  intYaml11Tag,
+  mergeTag,
+  NOT_RESOLVED,
+  parseEvents,
+  YAMLException,
+} from "js-yaml";
+import { fieldsOf } from "../../lib/status/parse-statuses.ts";
+
+/**
+ * How many values the aliases of one file may add. A few lines of nested aliases can stand for
+ * billions. Real files add some hundreds, and this many take a fraction of a second.
+ */
+export const MAX_ALIASED_VALUES = 100_000;
+/** A long text counts as one more value for each of these many characters. */
+const CHARACTERS_PER_VALUE = 100;
+
+/** Kubernetes has no numbers in base 60, so a BGP community such as 65000:10 is a string. */
+const intTag: typeof intYaml11Tag = {
+  ...intYaml11Tag,
+  resolve: (source, ...rest) =>
+    source.includes(":") ? NOT_RESOLVED : intYaml11Tag.resolve(source, ...rest),
+};
+/** Kubernetes reads YAML 1.1, in which `no` is false, but leaves dates as they are. */
+const SCHEMA = CORE_SCHEMA.withTags(boolYaml11Tag, intTag, mergeTag);
+
+/** A text that can't be read. The message says why, and repeats nothing of the text. */
+export class YamlError extends Error {
+  /** Counted from 1. */
+  readonly line: number;
+
+  constructor(message: string, line: number, options?: ErrorOptions) {
+    super(message, options);
+    this.line = line;
+  }
+}
+
+/** One document of a file. */
+export interface YamlDocument {
+  /** Of two equal keys, the last one counts. */
+  readonly value: unknown;
+  /** The line, from 1, in which its content starts. */
+  readonly line: () => number;
+  /** @throws YamlError if a map has a key twice */
+  readonly refuseDuplicateKeys: () => void;
+}
+
+/**
+ * The documents of a text, without the empty ones.
+ *
+ * @throws YamlError
+ */
+export function yamlDocumentsOf(source: string): YamlDocument[] {
+  const events = translated(() => parseEvents(source, {}));
+  const starts = events.flatMap(({ type }, at) => (type === EVENT_ID.DOCUMENT ? at : []));
+  let budget = events.length + source.length / CHARACTERS_PER_VALUE + MAX_ALIASED_VALUES;
+  return starts.flatMap((first, index) => {
+    const own = events.slice(first, starts[index + 1]);
+    const construct = (json: boolean): unknown =>
+      translated(() => constructFromEvents(own, { source, schema: SCHEMA, json }))[0];
+    const line = (): number => {
+      const { start, valueStart } = fieldsOf(own[1]);
+      return source.slice(0, Number(start ?? valueStart ?? 0)).split("\n").length;
+    };
+    const value = construct(true);
+    if (own.some(({ type }) => type === EVENT_ID.ALIAS)) budget -= sizeOf(value, new Map());
+    if (budget < 0) {
+      const limit = MAX_ALIASED_VALUES.toLocaleString("en-US");
+      throw new YamlError(
+        `aliases repeat more than ${limit} values, or contain themselves`,
+        line(),
+      );
+    }
+    return value === null ? [] : { value, line, refuseDuplicateKeys: () => void construct(false) };
+  });
+}
+
+/** The number of values if all aliases were copies. Infinity for a cycle. */
+function sizeOf(value: unknown, sizes: Map<object, number>): number {
+  if (typeof value === "string") return 1 + value.length / CHARACTERS_PER_VALUE;
+  if (typeof value !== "object" || value === null) return 1;
+  const known = sizes.get(value);
+  if (known !== undefined) return known;
+  sizes.set(value, Infinity);
+  const size = Object.entries(value).reduce(
+    (sum, [key, each]) => sum + key.length / CHARACTERS_PER_VALUE + sizeOf(each, sizes),
+    1,
+  );
+  sizes.set(value, size);
+  return size;
+}
+
+function translated<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof YAMLException)) throw error;
+    // The parser's reason can repeat an alias or a tag, which can be an unquoted password.
+    const reason = /\b(alias|tag)\b/.test(error.reason)
+      ? "an alias or a tag can't be resolved. If a value starts with * or !, put it in quotes"
+      : error.reason;
+    throw new YamlError(reason, (error.mark?.line ?? 0) + 1, { cause: error });
+  }
+}
