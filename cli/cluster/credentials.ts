@@ -21,6 +21,7 @@ import {
   type UserEntry,
 } from "./kubeconfig.ts";
 import { execLogin, type Identity, type Login, type LoginTools, oidcLogin } from "./login.ts";
+import { adjustProxyAgent } from "./proxy-agent.ts";
 import { proxyOf } from "./proxy.ts";
 
 const SERVICE_ACCOUNT_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -116,9 +117,9 @@ class ContextConfig extends KubeConfig {
     Object.assign(options, await this.#credentials());
     const { server, "tls-server-name": serverName } = this.#cluster;
     if (serverName !== "") options.servername = serverName;
-    // The agent for HTTP proxies doesn't add the brackets that CONNECT needs for an IPv6 address.
-    if (this.getCurrentCluster()?.proxyUrl?.startsWith("http")) {
-      Reflect.get(Object(options.agent), "options").host = new URL(server).hostname;
+    const proxy = this.getCurrentCluster()?.proxyUrl;
+    if (proxy?.startsWith("http")) {
+      adjustProxyAgent(options, { proxy: new URL(proxy), server: new URL(server) });
     }
   }
 }

@@ -93,6 +93,13 @@ describe.each([
     expect(await runStatus(user, cluster, [], { HTTPS_PROXY })).toContain(EMPTY_CLUSTER);
   });
 
+  test("can be at an IPv6 address", async () => {
+    // This is the IPv4 loopback address, so the test also runs on a host without one of IPv6.
+    const proxyUrl = `${scheme}://[::ffff:127.0.0.1]:${await listen(createProxy())}`;
+    const cluster = { server: `https://${PRIVATE_HOST}:${apiPort}`, "proxy-url": proxyUrl };
+    expect(await runStatus(user, cluster)).toContain(EMPTY_CLUSTER);
+  });
+
   test("a certificate for another name is rejected", async () => {
     const cluster = { ...(await through(createProxy())), "tls-server-name": "other.invalid" };
     expect(await runStatus(user, cluster)).toContain("does not match certificate");
@@ -118,6 +125,40 @@ test("an HTTP proxy gets an IPv6 address with its brackets", async () => {
   };
   expect(await runStatus({ token: VALID_TOKEN }, cluster)).toContain(EMPTY_CLUSTER);
   expect(proxiedHosts).toContain("[2001:db8::1]");
+});
+
+describe("a proxy with TLS", () => {
+  const user = { token: VALID_TOKEN };
+  const through = async (own: IssuedCertificate, host: string): Promise<object> => {
+    const tls = { cert: own.certificatePem, key: own.privateKeyPem };
+    const port = await listen(createHttpProxy(https.createServer(tls)));
+    return { server: `https://${PRIVATE_HOST}:${apiPort}`, "proxy-url": `https://${host}:${port}` };
+  };
+
+  test("can have the cluster's CA, and an IP address", async () => {
+    const cluster = await through(certificate, "127.0.0.1");
+    expect(await runStatus(user, cluster, ["--throw-deprecation"])).toContain(EMPTY_CLUSTER);
+    expect(await runStatus(user, cluster, [LIKE_NODE_23])).toContain(EMPTY_CLUSTER);
+  });
+
+  test("needs its own name or tls-server-name in its certificate", async () => {
+    const cluster = await through(certificate, "localhost");
+    expect(await runStatus(user, cluster)).toContain("does not match certificate");
+    const named = { ...cluster, "tls-server-name": PRIVATE_HOST };
+    expect(await runStatus(user, named)).toContain(EMPTY_CLUSTER);
+  });
+
+  test("can have another CA only with insecure-skip-tls-verify", async () => {
+    const cluster = await through(await issueCertificate({ names: ["127.0.0.1"] }), "127.0.0.1");
+    expect(await runStatus(user, cluster)).toMatch(/through the proxy .*certificate/);
+    expect(proxiedHosts).toEqual([]);
+    const insecure = {
+      ...cluster,
+      "certificate-authority-data": "",
+      "insecure-skip-tls-verify": true,
+    };
+    expect(await runStatus(user, insecure)).toContain(EMPTY_CLUSTER);
+  });
 });
 
 test.runIf(process.platform === "linux")(
@@ -274,8 +315,8 @@ async function serveOidcIssuer(
 }
 
 /** Creates an HTTP proxy that supports only CONNECT (RFC 9110 §9.3.6). */
-function createHttpProxy(): net.Server {
-  return http.createServer().on("connect", (request, client: net.Socket) => {
+function createHttpProxy(server: http.Server = http.createServer()): net.Server {
+  return server.on("connect", (request, client: net.Socket) => {
     proxiedHosts.push(new URL(`https://${request.url}`).hostname);
     client.write("HTTP/1.1 200 OK\r\n\r\n");
     tunnelToApiServer(client);

@@ -105,7 +105,9 @@ function tlsOf(
  * The TLS options that check the certificate for this host name or IP address. An IP address needs
  * a check of its own, because SNI can't carry one (RFC 6066 §3).
  */
-function namesOf(name: string): Pick<DialTarget["tls"], "servername" | "checkServerIdentity"> {
+export function namesOf(
+  name: string,
+): Pick<DialTarget["tls"], "servername" | "checkServerIdentity"> {
   if (isIP(name) === 0) return { servername: name };
   return {
     checkServerIdentity: (_, { raw }) =>
