@@ -171,3 +171,31 @@ test("prints the commands that repair the cluster", async () => {
       "metallb.universe.tf/address-pool=pool",
   ]);
 });
+
+test.each<[string, object, string[]]>([
+  ["0.15.2", { serviceSelectors: [{ matchLabels: { a: "b" } }] }, ["error"]],
+  ["0.16.0", { serviceSelectors: [{ matchLabels: { a: "b" } }] }, []],
+  ["0.16.1", { asPathPrepend: 2, weightByPods: true }, ["error", "warning"]],
+  ["0.15.2", { serviceSelectors: [], asPathPrepend: 0, weightByPods: false }, []],
+])("MetalLB %s ignores fields of %j", async (release, spec, severities) => {
+  const effects = await effectsOf(release, { bgpAdvertisements: [resource("all", spec)] });
+  const ignored = effects.filter(({ reason }) => reason === "IgnoredField");
+  expect(ignored.map(({ severity }) => severity)).toEqual(severities);
+});
+
+test.each([
+  ["10.0.0.1", ["LosesAddress"]],
+  ["10.0.0.1,fd00::1", []],
+])("a PreferDualStack Service that requests %s", async (request, reasons) => {
+  const web = balanced("web", undefined, {
+    annotations: { "metallb.io/loadBalancerIPs": request },
+    ipFamilyPolicy: "PreferDualStack",
+    clusterIPs: ["10.96.0.10", "fd96::10"],
+  });
+  const ingress = [{ ip: "10.0.0.1" }, { ip: "fd00::1" }];
+  const effects = await effectsOf("0.15.2", {
+    services: [{ ...web, status: { loadBalancer: { ingress } } }],
+    pools: [resource("pool", { addresses: ["10.0.0.0/24", "fd00::/120"] })],
+  });
+  expect(effects.map(({ reason }) => reason)).toEqual(reasons);
+});

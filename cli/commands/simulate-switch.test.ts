@@ -314,3 +314,43 @@ test("says that it doesn't read the Secret that a BGPPeer names", async () => {
   const { out } = await herald("simulate switch", { ...METALLB, ...BGP, bgpPeers });
   expect(out).toMatch(/^Not checked: .*the Secrets with BGP passwords/m);
 });
+
+describe("host ports", () => {
+  const portsIn = ({ effects }: Simulated): string[] =>
+    effects.filter(({ reason }) => reason === "HostPorts").map(({ nextStep }) => nextStep);
+
+  test("those of MetalLB 0.16 are Herald's too", async () => {
+    const pods = metalLbPods({ tag: ":v0.16.1" });
+    const values = "--set prometheus.metricsPort=9121,speaker.livenessProbe.port=17473'";
+    expect(portsIn(await simulate({ pods }))).toEqual([
+      expect.stringContaining(`--reset-then-reuse-values ${values}`),
+    ]);
+    expect(portsIn(await simulate({ pods, ...BGP }))).toEqual([
+      expect.stringContaining(`'${values}`),
+    ]);
+    expect(portsIn(await simulate({}))).toEqual([]);
+  });
+
+  test("a port in the user's values is inherited, except in the steps", async () => {
+    const pods = metalLbPods({ args: ["--port=8000"] });
+    expect(portsIn(await simulate({ pods }))).toEqual([
+      expect.stringContaining("--set prometheus.metricsPort=8001'"),
+    ]);
+    expect(portsIn(await simulate({ pods, ...BGP }))).toEqual([]);
+  });
+});
+
+test("names a release that has another name than the guide assumes", async () => {
+  const pods = metalLbPods().map((pod) => {
+    const labels = {
+      ...pod.metadata.labels,
+      "app.kubernetes.io/instance": "metallb-system-metallb",
+    };
+    return { ...pod, metadata: { ...pod.metadata, labels } };
+  });
+  const { code, found, effects } = await simulate({ pods });
+  expect([code, found]).toEqual([0, ["warning metallb-system ReleaseName"]]);
+  expect(effects[0]?.nextStep).toMatch(
+    /metallb-system-metallb-speaker for metallb-speaker.* metallb-system-metallb-herald for/,
+  );
+});

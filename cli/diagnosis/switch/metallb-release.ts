@@ -35,6 +35,9 @@ export const SINCE = {
   refusesOnlyAdvertisedIpv6: "0.14.9",
   oneFamilyPerSession: "0.15.0",
   comparesPeersPerNode: "0.16.0",
+  advertisedServiceSelectors: "0.16.0",
+  heraldsPorts: "0.16.0",
+  preferredNodes: "0.16.2",
 } as const;
 
 /** The version in a text such as "v0.15.2" or "0.14.9-debian-12-r1". Undefined if it has none. */

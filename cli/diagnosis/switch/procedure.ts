@@ -88,6 +88,36 @@ export function procedureSteps(input: SwitchInput, { name }: Procedure): Effect[
   ];
 }
 
+/** A warning if the release or its speakers have other names than the guide's commands assume. */
+export function releaseNameEffects({ snapshot, metalLb: { release } }: SwitchInput): Effect[] {
+  if (release === undefined) return [];
+  const owner = snapshot.pods
+    .filter(isMetalLbSpeaker)
+    .flatMap(({ metadata }) => metadata.ownerReferences ?? [])
+    .find(({ kind }) => kind === "DaemonSet");
+  const prefix = release.includes("metallb") ? release : `${release}-metallb`;
+  const speakers = owner?.name ?? `${prefix}-speaker`;
+  if (release === "metallb" && speakers === "metallb-speaker") return [];
+  const theirs = speakers.replace(/-speaker$/, "");
+  // Both charts begin their names with the value fullnameOverride, or else with the release.
+  const base = theirs === prefix ? release : theirs;
+  const ours = base.includes("herald") ? base : `${base}-herald`;
+  return [
+    {
+      severity: "warning",
+      subject: installationSubject(snapshot),
+      reason: "ReleaseName",
+      message:
+        `MetalLB's release is named ${release}, and its DaemonSet ${speakers}. ` +
+        "The guide's commands assume metallb and metallb-speaker.",
+      nextStep:
+        `In the commands, write ${release} for the release, ${speakers} for metallb-speaker, ` +
+        `${theirs}-controller for metallb-controller, and usually ${ours} for metallb-herald. ` +
+        "Don't rename the release.",
+    },
+  ];
+}
+
 /** The subject of an effect that concerns MetalLB as a whole. */
 export function installationSubject({ namespace }: Snapshot): Effect["subject"] {
   return { kind: "Namespace", name: namespace };

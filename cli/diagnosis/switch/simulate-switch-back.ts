@@ -18,6 +18,7 @@ import { bySeverity, type Effect } from "../change/effect.ts";
 import type { AssumedSpeakers } from "../view/cluster-view.ts";
 import { exclusionEffects } from "./excluded-nodes.ts";
 import { losesGracefulRestart } from "./graceful-restart.ts";
+import { ignoredFields } from "./ignored-fields.ts";
 import { nodesWith, settingsOf } from "./installation.ts";
 import { ignoredRequests, type MetalLbRelease } from "./metallb-release.ts";
 import { invalidResources, unsupportedResources } from "./refused-resources.ts";
@@ -36,13 +37,15 @@ export function simulateSwitchBack(snapshot: Snapshot, release: MetalLbRelease):
     .flatMap((object) => {
       const service = outcome.services.get(keyOf(object));
       if (service === undefined) return [];
-      const loss = addressEffect(service) ?? sharingLoss(service, holders);
+      const loss =
+        addressEffect(service) ?? partialRequestLoss(service) ?? sharingLoss(service, holders);
       return aboutService(service, [loss, annotationEffect(object, release)]);
     });
   const invalid = invalidResources(view, REFUSES_ALL);
   return bySeverity([
     ...(invalid.length > 0 ? invalid : reportedErrors(snapshot)),
     ...unsupportedResources(view, release),
+    ...ignoredFields(snapshot, release),
     ...exclusionEffects(outcome.serving, release),
     ...losesGracefulRestart(view),
     ...ofServices,
@@ -108,6 +111,25 @@ function addressEffect(service: AssignedService): ServiceEffect | undefined {
     reason: "RequestRefused",
     message: `Would lose ${listOf(stored)}, because its request can't be met. ${unmet.message}`,
     nextStep: "Correct the request, or remove it.",
+  };
+}
+
+/** MetalLB refuses a request that lacks a family of the Service. Herald adds the other IP. */
+function partialRequestLoss({ parsed, stored }: AssignedService): ServiceEffect | undefined {
+  if (parsed.kind !== "wanted" || stored.length === 0) return undefined;
+  const { addresses, families } = parsed.request;
+  if (addresses.length !== 1 || families.length !== 2) return undefined;
+  const both =
+    stored.length === 2
+      ? `Request both, with the annotation metallb.io/loadBalancerIPs: ${stored.join()}.`
+      : "Set its ipFamilyPolicy to SingleStack, or request an IP of each family.";
+  return {
+    severity: "error",
+    reason: "LosesAddress",
+    message:
+      `Can lose ${listOf(stored)}, and stay without any IP. The Service is dual-stack, but ` +
+      "requests only one IP, which MetalLB refuses even with PreferDualStack.",
+    nextStep: `${both} Don't set spec.loadBalancerIP together with that annotation.`,
   };
 }
 

@@ -15,9 +15,16 @@ import { withoutGuesses } from "../change/compare-outcomes.ts";
 import { bySeverity, type Effect } from "../change/effect.ts";
 import { lossOf, Outcomes } from "../serving/outcomes.ts";
 import { viewWithSpeakers } from "../view/cluster-view.ts";
+import { hostPortEffects } from "./host-ports.ts";
 import { ignoredRequests, isBefore, type MetalLbRelease, SINCE } from "./metallb-release.ts";
 import { missingPrerequisites } from "./prerequisites.ts";
-import { type Procedure, procedureFor, procedureSteps, type SwitchInput } from "./procedure.ts";
+import {
+  type Procedure,
+  procedureFor,
+  procedureSteps,
+  releaseNameEffects,
+  type SwitchInput,
+} from "./procedure.ts";
 import { invalidResources, unsupportedResources } from "./refused-resources.ts";
 import { routingDifferences, stateAfterSteps } from "./routing-differences.ts";
 import { aboutService, addressLossOf, holdersOf, lostBy, outcomeWith } from "./stored-addresses.ts";
@@ -72,6 +79,8 @@ export function simulateSwitch(input: SwitchInput): SwitchPrediction {
       ...services.flatMap((each) =>
         aboutService(each, [addressEffect(each, context), trafficEffect(each, context)]),
       ),
+      ...releaseNameEffects(input),
+      ...hostPortEffects(input, procedure),
       ...procedureSteps(input, procedure),
       ...routingDifferences(input, outcome.serving),
     ]),
