@@ -65,6 +65,7 @@ async function measure(product: Product, services: ServiceGroup): Promise<void> 
   await trial.start();
   if (runs("costs")) await trial.measureCosts();
   if (runs("costs") && runs("churn")) await trial.churn();
+  await trial.repeatStart();
   if (runs("power")) await trial.cutPower();
   if (runs("costs") && runs("restart")) await trial.restartController();
   if (runs("down") && product === "Herald") await trial.killNode();

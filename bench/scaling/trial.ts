@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { BACKEND_HOST, CONTROL_HOST } from "../../lab/cluster/hosts.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { poll } from "../../lab/poll.ts";
+import { RESYNC_MS } from "../../lib/kube/resync.ts";
 import { cpuSecondsOf } from "../cpu-time.ts";
 import { memoryOf } from "../process-memory.ts";
 import { wantedRuns } from "../samples.ts";
@@ -36,7 +37,6 @@ const QUIET_MS = 12_000;
 const SHORT_QUIET_MS = 2_000;
 /** A program is quiet if it uses less than this share of a core. */
 const QUIET_CPU = 0.1;
-const IDLE_SECONDS = 5;
 const CHANGES = 1000;
 /** The number of Services whose pods are terminating, and of those whose pods are then removed. */
 const TERMINATING = 200;
@@ -82,7 +82,12 @@ export class Trial {
     const assignedAt = await this.#untilWritten("services/status", this.#services, begin);
     this.#report("controller", "assigned", (assignedAt - begin) / 1000);
     await this.#untilQuiet();
-    await this.#timeStarts("answering", "servicel2statuses", () => this.#untilAllAnswer());
+    await this.#timeSpeakers("answering", () => this.#untilAllAnswer());
+  }
+
+  /** Repeats the speakers' part of `start`. It follows `measureCosts`, which counts one start. */
+  repeatStart(): Promise<void> {
+    return this.#repeatStart("answering", "servicel2statuses", () => this.#untilAllAnswer());
   }
 
   /** Starts all programs at once, for a measurement that doesn't concern their start. */
@@ -96,7 +101,8 @@ export class Trial {
     await this.#startController();
     await this.#untilQuiet();
     const untilRouted = (): Promise<number> => router.untilPrefixes(this.#services.count);
-    await this.#timeStarts("routed", "servicebgpstatuses", untilRouted);
+    await this.#timeSpeakers("routed", untilRouted);
+    await this.#repeatStart("routed", "servicebgpstatuses", untilRouted);
   }
 
   /**
@@ -166,7 +172,8 @@ export class Trial {
     this.#reportEach("start", ({ pid }) => cpuSecondsOf(pid));
     await this.#reportRequests("requests", 0);
     await this.#untilStatuses(this.#services.count);
-    await this.#reportCpu("idle", 1000 / IDLE_SECONDS, () => sleep(IDLE_SECONDS * 1000));
+    // A shorter sample would either miss the periodic work, or consist of it.
+    await this.#reportCpu("idle", 1000 / (RESYNC_MS / 1000), () => sleep(RESYNC_MS));
     this.#reportEach("memory", ({ pid }) => memoryOf(pid).rss);
     this.#reportEach("anonymous", ({ pid }) => memoryOf(pid).anonymous);
     this.#reportEach("peak", ({ pid }) => memoryOf(pid).peak);
@@ -237,18 +244,16 @@ export class Trial {
     return this.#launch([this.#controller]);
   }
 
-  /** Times several first starts. Before each, the speakers and their statuses of `plural` go. */
-  async #timeStarts(
+  /** Times further first starts. Before each, the speakers and their statuses of `plural` go. */
+  async #repeatStart(
     quantity: Quantity,
     plural: string,
     done: () => Promise<number>,
   ): Promise<void> {
-    for (let run = 0; run < RUNS; run++) {
-      if (run > 0) {
-        await this.#stop(this.#speakers, 0);
-        await this.#testbed.api.call("DELETE", `${RESOURCES}/${plural}`);
-        await this.#untilQuiet(SHORT_QUIET_MS);
-      }
+    for (let run = 1; run < RUNS; run++) {
+      await this.#stop(this.#speakers, 0);
+      await this.#testbed.api.call("DELETE", `${RESOURCES}/${plural}`);
+      await this.#untilQuiet(SHORT_QUIET_MS);
       await this.#timeSpeakers(quantity, done);
     }
   }
