@@ -12,7 +12,7 @@ import { rememberedIn } from "../../lib/assignment/remembered-status.ts";
 import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
-import { readSamples } from "./samples.ts";
+import { findSample, readSamples } from "./samples.ts";
 
 const {
   serviceOnReplacement,
@@ -57,8 +57,7 @@ test("reads a former address before the one that a Service keeps", () => {
 });
 
 test("reads lost replacements, and the restrictions despite which a Service had addresses", () => {
-  const { serviceWithLostReplacement: service } =
-    readSamples<Record<"serviceWithLostReplacement", Service>>("next/objects.yaml");
+  const service = findSample<Service>("objects.yaml", "serviceWithLostReplacement", "status");
   expect(originOf(service)).toBe("kept");
   expect(recordedFormerOf(service)).toEqual({
     addresses: [parseIpAddress("192.0.2.10")],
@@ -76,7 +75,7 @@ test("reads lost replacements, and the restrictions despite which a Service had 
 });
 
 test("reads what a pool remembers of a deleted Service", () => {
-  const status = readSamples<Record<string, object>>("next/statuses.yaml")["ipaddresspool"];
+  const status = findSample<object>("statuses.yaml", "ipaddresspool", "rememberedAddresses");
   expect(rememberedIn([{ metadata: { name: "main" }, status }], Date.UTC(2026, 0, 1))).toEqual([
     {
       service: "default/web",

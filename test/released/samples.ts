@@ -19,3 +19,14 @@ export function readSamples<T>(file: string): T {
 export function readSamplesOfAllVersions<T>(name: string): T[] {
   return globSync(`*/${name}`, { cwd: import.meta.dirname }).map((file) => readSamples<T>(file));
 }
+
+/**
+ * The sample with this key and field, from the file with this name of whichever version added it.
+ * A test that uses it stays as it is when a release renames `next/`.
+ */
+export function findSample<T>(name: string, key: string, field: string): T {
+  const samples = readSamplesOfAllVersions<Record<string, object | undefined>>(name);
+  const found = samples.map((each) => each[key]).find((it) => it && field in it);
+  if (found === undefined) throw new Error(`No ${name} has the sample ${key} with ${field}`);
+  return found as T;
+}

@@ -9,7 +9,7 @@ import { refusedServicesOf } from "../../lib/status/refused-services.ts";
 import { slowRecoveryCausesOf } from "../../lib/status/slow-recovery.ts";
 import { type SpeakerStatus, speakerStatusOf, writerOf } from "../../lib/status/speaker-status.ts";
 import { type Schema, schemaOf } from "../crds/schemas.ts";
-import { readSamples, readSamplesOfAllVersions } from "./samples.ts";
+import { findSample, readSamples, readSamplesOfAllVersions } from "./samples.ts";
 
 const STATUSES = readSamples<Record<string, object>>("0.1.0/statuses.yaml");
 
@@ -101,7 +101,7 @@ test("reads a ServiceBGPStatus and a BGPSessionState of 0.1.0", () => {
 });
 
 test("reads the restart time of a BGPSessionState", () => {
-  const status = readSamples<Record<string, object>>("next/statuses.yaml")["bgpsessionstate"];
+  const status = findSample<object>("statuses.yaml", "bgpsessionstate", "restartTimeSeconds");
   expect(sessionStatus({ metadata: { name: "node1" }, status }).restartTimeSeconds).toBe(4);
 });
 
