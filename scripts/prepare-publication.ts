@@ -8,6 +8,7 @@
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import packageJson from "../package.json" with { type: "json" };
 
 const ROOT = join(import.meta.dirname, "..");
 
@@ -42,7 +43,7 @@ const README_CHANGES: readonly Change[] = [
   ],
   [
     /docker login .*\nmake deploy .*/,
-    "helm install herald oci://ghcr.io/OWNER/herald --version 0.1.0 \\\n" +
+    `helm install herald oci://ghcr.io/OWNER/herald --version ${packageJson.version} \\\n` +
       "  --namespace metallb-system --create-namespace --wait \\\n" +
       "  --set 'layer2Addresses={192.168.1.240-192.168.1.250}'",
   ],

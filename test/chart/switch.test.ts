@@ -8,6 +8,7 @@ import { load } from "js-yaml";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { helm4Path, newestMetalLbChart, programPath } from "../../lab/programs.ts";
 import { advertisement, pool } from "../../lab/resources.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
@@ -376,7 +377,7 @@ function openGuide(terminal: LocalTerminal, more: Record<string, string> = {}): 
   const guide = new PageCommands(terminal, "docs/guides/migrate-from-metallb.md", {
     ...WITHOUT_PODS,
     "helm pull": "tar --extract --file",
-    "--version 0.1.0 --untar --untardir": "--directory",
+    [`--version ${heraldVersion} --untar --untardir`]: "--directory",
     "oci://REGISTRY/compat/metallb": compatibleChart(terminal),
     REVISION: "1",
     ...more,
