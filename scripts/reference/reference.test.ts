@@ -18,14 +18,7 @@ describe("docs/reference", () => {
     const additions = [
       ...(pages.get("resources.md") ?? "").matchAll(/^\| `([^`]+)`(?: \\\*)? \*\*\+\*\*/gm),
     ].map((match) => match[1]);
-    expect(additions).toEqual([
-      "status.rememberedAddresses",
-      "status.conditions",
-      "status.since",
-      "status.reason",
-      "status.mac",
-      "status.test",
-    ]);
+    expect(additions).toEqual(["status.rememberedAddresses", "status.conditions"]);
   });
 
   test("refuses a part that doesn't exist", () => {

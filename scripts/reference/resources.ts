@@ -33,22 +33,26 @@ interface Crd {
   };
 }
 
+const REPORTS = new Set([
+  "ServiceL2Status",
+  "SpeakerStatus",
+  "ConfigurationState",
+  "BGPSessionState",
+  "ServiceBGPStatus",
+]);
+
 /** Kinds in the order in which a newcomer needs them. */
 const ORDER = [
   "IPAddressPool",
   "L2Advertisement",
-  "ServiceL2Status",
-  "SpeakerStatus",
-  "ConfigurationState",
   "BGPPeer",
   "BGPAdvertisement",
   "BFDProfile",
   "Community",
-  "BGPSessionState",
-  "ServiceBGPStatus",
+  ...REPORTS,
 ];
 
-/** The reference of the CRDs in Markdown: one section per kind, with a table of its fields. */
+/** The reference of the CRDs in Markdown: one section per kind, with the fields that users set. */
 export function resourceTables(): string {
   const crds = readdirSync(CRD_FOLDER)
     .filter((file) => file.endsWith(".yaml"))
@@ -61,20 +65,15 @@ export function resourceTables(): string {
         .filter(({ deprecated }) => deprecated !== true)
         .map((version) => {
           const root = version.schema.openAPIV3Schema;
+          const heading = `## ${spec.names.kind}\n\n${root.description ?? ""}`;
+          // Only Herald writes these kinds, and `kubectl explain` describes their fields.
+          if (REPORTS.has(spec.names.kind)) return heading;
           const rows = Object.entries(root.properties ?? {})
             .filter(([name]) => name === "spec" || name === "status")
             .flatMap(([name, schema]) =>
               fieldRows(name, schema, root.required?.includes(name) ?? false),
             );
-          return [
-            `## ${spec.names.kind}`,
-            "",
-            root.description ?? "",
-            "",
-            "| Field | Type | Meaning |",
-            "|---|---|---|",
-            ...rows,
-          ].join("\n");
+          return [heading, "", "| Field | Type | Meaning |", "|---|---|---|", ...rows].join("\n");
         }),
     )
     .join("\n\n");
