@@ -154,8 +154,7 @@ async function follow(steps: readonly Step[]): Promise<{ lost: number; left: num
     expect(findViolations(fixture.world), at).toStrictEqual([]);
     expect(recorder.duplicates, at).toStrictEqual([]);
     expect(formerAddresses.check(each, changes), at).toStrictEqual([]);
-    if (!("name" in each) && each.kind !== "restart") recreations.reset();
-    expect(recreations.check(), at).toStrictEqual([]);
+    expect(recreations.check(each), at).toStrictEqual([]);
     for (const name of returned(views, recorder.refresh())) before.delete(name);
     expect(movedWithoutCause(fixture, before, kept), at).toStrictEqual([]);
     expect(

@@ -140,12 +140,14 @@ export class World {
       annotations?: Record<string, string>;
       ingress?: string[];
       created?: number;
+      /** Changes the Service before it's stored. */
+      edit?: (service: Service) => void;
     } = {},
   ): void {
     const created = new Date(Date.UTC(2026, 0, 1) + (rest.created ?? this.#age++) * 1000)
       .toISOString()
       .replace(".000", "");
-    this.client.put(services, {
+    const service: Service = {
       metadata: {
         namespace: "default",
         name,
@@ -166,7 +168,9 @@ export class World {
             ? {}
             : { ingress: rest.ingress.map((ip) => ({ ip, ipMode: "VIP" as const })) },
       },
-    });
+    };
+    rest.edit?.(service);
+    this.client.put(services, service);
   }
 
   /** Replaces what the speaker of this node reports. */

@@ -6,6 +6,10 @@
 import { ANNOTATION, type World } from "../../controller/scenarios/world-fake.ts";
 import { type Service, services } from "../../lib/kube/objects.ts";
 import { asked, shownBy } from "./end-state-checker.ts";
+import type { Step } from "./sequence-steps.ts";
+
+/** Other steps can change the pools, or create a Service with another request at first. */
+const TRACEABLE: readonly Step["kind"][] = ["createAtOnce", "delete", "restart"];
 
 /** Call `check` after each step, when the controller has finished. */
 export class RecreationChecker {
@@ -21,13 +25,14 @@ export class RecreationChecker {
   }
 
   /** Returns a text for each new Service that has passed over its own addresses in their pool. */
-  check(): string[] {
+  check({ kind }: Step): string[] {
     const now = this.#world.client.peekAll<Service>(services);
     for (const old of this.#before) {
       const isGone = now.every(({ metadata }) => metadata.uid !== old.metadata.uid);
       if (isGone && shownBy(old).length > 0) this.#deleted.set(old.metadata.name, old);
     }
     this.#before = now;
+    if (!TRACEABLE.includes(kind)) this.#deleted.clear();
     return [...this.#deleted.values()].flatMap((old) => this.#checkOne(old, now));
   }
 
@@ -49,11 +54,6 @@ export class RecreationChecker {
     );
     return isShared ? [] : [`${name} had ${had.join()}, and has ${shown.join()}`];
   }
-
-  /** Forgets the deleted Services. Call it when their pools may have changed. */
-  reset(): void {
-    this.#deleted.clear();
-  }
 }
 
 /** Whether both Services have the same request, which was granted from the same pool. */
@@ -66,5 +66,6 @@ function isAlike(a: Service, b: Service): boolean {
       status?.conditions?.some(({ reason }) => reason === "Assigned"),
     ]),
   );
-  return first === second;
+  const isGranted = a.status?.conditions?.some(({ reason }) => reason === "Assigned") === true;
+  return isGranted && first === second;
 }

@@ -291,6 +291,10 @@ export class SequenceCluster {
         if (exists) world.drop(name);
         world.service(name);
         return this.#reshape(name, each.shape);
+      case "createAtOnce":
+        if (exists) return;
+        this.#shapes.set(name, each.shape);
+        return world.service(name, { edit: (service) => apply(service, each.shape) });
       case "create":
         if (exists) return;
         world.service(name);

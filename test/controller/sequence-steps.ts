@@ -423,7 +423,7 @@ export function recreationHistory(other: fc.Arbitrary<Step>): fc.Arbitrary<Step[
     .tuple(fc.boolean(), fc.array(shape, { minLength: 6, maxLength: 6 }))
     .chain(([hasRoom, shapes]) => {
       const creations = NAMES.map((name, index): Step => ({
-        kind: "create",
+        kind: "createAtOnce",
         name,
         shape: shapes[index] ?? PLAIN,
       }));
@@ -492,4 +492,7 @@ export const announcementHistory: fc.Arbitrary<Step[]> = fc
   .map((parts) => parts.flat());
 
 /** One event in a test's cluster, such as a new Service, a failed request, or a wait. */
-export type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
+export type Step =
+  | (typeof step extends fc.Arbitrary<infer S> ? S : never)
+  /** Unlike "create", it doesn't create a plain Service first, and then edit it. */
+  | { kind: "createAtOnce"; name: (typeof NAMES)[number]; shape: Shape };
