@@ -40,6 +40,7 @@ function problem(): string | undefined {
   const scenario = scenarios.find(({ name }) => name.includes(rule.scenario));
   if (scenario === undefined) return `there is no scenario "${rule.scenario}"`;
   try {
+    for (const seed of scenario.seeds ?? []) scenario.run(seed);
     for (let seed = 1; seed <= SEEDS; seed++) scenario.run(seed);
   } catch (error) {
     const isCheckFailure =
