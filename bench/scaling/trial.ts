@@ -148,7 +148,7 @@ export class Trial {
     const node = testbed.host(`node${testbed.nodes.length}`);
     await createPolicy(testbed);
     await this.#stop(this.#speakers, 0);
-    await evacuate(testbed, this.#services, node);
+    for (const group of [this.#services, INTERNAL_SERVICES]) await evacuate(testbed, group, node);
     for (let run = 0; run < RUNS; run++) {
       await runPodsOn(testbed, this.#services, node);
       this.#launch([...this.#standbys, ...this.#speakers].filter((it) => !this.#running.has(it)));
