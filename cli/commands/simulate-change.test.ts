@@ -171,6 +171,19 @@ describe("simulate apply", () => {
     expect(await judge("apply -f file", repair, { services })).toEqual([0]);
   });
 
+  test("a Service that fails already gets an error only for a new reason", async () => {
+    const stuck = stored("stuck", undefined, { [POOL]: "none" });
+    const cluster = { services: [stored("web", "10.0.0.1"), stuck], l2Advertisements: [] };
+    const stays = "warning stuck StaysPending";
+    expect(await judge("apply -f file", [manifest("web")], cluster)).toEqual([0, stays]);
+    const objects = [own("BGPAdvertisement", "bgp", {}), manifest("stuck", { [IPS]: "10.0.0.1" })];
+    expect(await judge("apply -f file", objects, cluster)).toEqual([
+      1,
+      "error stuck StaysPending",
+      "error web NotAnnounced",
+    ]);
+  });
+
   test("a misspelled peer is an error, also while layer 2 mode still serves", async () => {
     const misspelled = [own("BGPAdvertisement", "bgp", { peers: ["ruter"] })];
     for (const [l2Advertisements, reason] of [

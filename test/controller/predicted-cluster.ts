@@ -1,10 +1,11 @@
 /** A real controller and three real speakers on a fake API server, to check predictions against. */
 
-import { herald } from "../../cli/command-fake.ts";
+import { herald, type Result } from "../../cli/command-fake.ts";
 import type { Effect } from "../../cli/diagnosis/change/effect.ts";
 import { NAMESPACE, World } from "../../controller/scenarios/world-fake.ts";
 import { IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
+import type { Problem } from "../../lib/diagnosis/problem.ts";
 import {
   configurationStates,
   type CustomResource,
@@ -17,16 +18,27 @@ import {
   type ResourceType,
   type Service,
   services,
+  speakerStatuses,
 } from "../../lib/kube/objects.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 import { stopCluster } from "../../speaker/main-thread/scenarios/bgp-cluster-fake.ts";
 import { Cluster, setPool } from "../../speaker/main-thread/scenarios/cluster-fake.ts";
-import { NODES, type TestChange, type TestManifest } from "./random-changes.ts";
+import { NODES, POD_PORT, type TestChange, type TestManifest } from "./random-changes.ts";
 
 /** Longer than a grace period, and than the limit on the writes of one Service (milliseconds). */
 const SETTLE_MS = 80_000;
+
+/** The network of all nodes and clients. The fake speakers have no interfaces to report. */
+const LAN = { name: "eth0", addresses: ["10.0.0.250/24", "fd00::fa/64"], hasIpv6: true };
+const IN_LAN = /^(10\.0\.0\.|fd00::)/;
+
+/** The exit code of `simulate`, and what it states. */
+export interface Judgment {
+  readonly code: unknown;
+  readonly effects: readonly Effect[];
+}
 
 /** What clients get from a Service of type LoadBalancer. */
 export interface ActualService {
@@ -36,6 +48,8 @@ export interface ActualService {
   readonly layer2: readonly string[];
   /** Those of `addresses` that the router has a route to. */
   readonly bgp: readonly string[];
+  /** Those of `addresses` at which a client in the LAN, or behind the router, reaches a pod. */
+  readonly reached: readonly string[];
   /** Whether its condition says that it has what it requests. */
   readonly isGranted: boolean;
 }
@@ -52,6 +66,7 @@ export class PredictedCluster {
   readonly #world = new World();
   readonly #speakers = new Cluster(this.#world.client, this.#world.clock);
   readonly #podNodes = new Map<string, readonly string[]>();
+  readonly #manifests = new Map<string, TestManifest>();
   #stopController = async (): Promise<void> => {};
 
   /** Starts all programs. The pools of `configuration` come beside one with two addresses. */
@@ -77,18 +92,39 @@ export class PredictedCluster {
     await Promise.all([this.#stopController(), stopCluster(this.#speakers)]);
   }
 
-  /** Runs `kubectl herald simulate` on a copy of the cluster. */
-  async predict({ verb, manifests }: TestChange): Promise<readonly Effect[]> {
+  /** Runs `kubectl herald simulate`. */
+  async predict({ verb, manifests }: TestChange, flags = ""): Promise<Judgment> {
+    const change = JSON.stringify({ apiVersion: "v1", kind: "List", items: manifests });
+    const { code, out, err } = await this.#run(`simulate ${verb} -f change${flags}`, { change });
+    if (err !== "") throw new Error(err);
+    return { code, effects: JSON.parse(out).effects };
+  }
+
+  /** The errors of the cluster that `doctor` goes by, each as "KIND NAME REASON". */
+  async errorsOfDoctor(): Promise<string[]> {
+    const problems: Problem[] = JSON.parse((await this.#run("status")).out).problems;
+    return problems
+      .filter(({ severity }) => severity === "error")
+      .map(({ subject, reason }) => `${subject.kind} ${subject.name} ${reason}`);
+  }
+
+  /** The manifests that are applied now. */
+  manifests(): TestManifest[] {
+    return [...this.#manifests.values()];
+  }
+
+  /** Runs the plugin on a copy of the cluster. */
+  #run(words: string, files: Record<string, string> = {}): Promise<Result> {
     const { client, clock } = this.#world;
     const lists = Object.entries(SNAPSHOT_SOURCES).map(([name, { type }]) => [
       name,
       client.peekAll(type),
     ]);
-    const files = { change: JSON.stringify({ apiVersion: "v1", kind: "List", items: manifests }) };
-    const words = `simulate ${verb} -f change -o json`;
-    const { out, err } = await herald(words, Object.fromEntries(lists), { files, clock });
-    if (err !== "") throw new Error(err);
-    return JSON.parse(out).effects;
+    const reports = client
+      .peekAll(speakerStatuses)
+      .map((each) => ({ ...each, status: { ...fieldsOf(each.status), interfaces: [LAN] } }));
+    const snapshot = { ...Object.fromEntries(lists), speakerStatuses: reports };
+    return herald(`${words} -o json`, snapshot, { files, clock });
   }
 
   /**
@@ -98,7 +134,7 @@ export class PredictedCluster {
   async make({ verb, manifests }: TestChange, podNodes: readonly string[] = NODES): Promise<void> {
     for (const manifest of manifests) {
       if (verb === "apply") this.#apply(manifest, podNodes);
-      else this.#world.client.remove(typeOf(manifest), manifest.metadata);
+      else this.#delete(manifest);
     }
     await this.#world.settle(SETTLE_MS);
   }
@@ -135,18 +171,30 @@ export class PredictedCluster {
     const serving =
       spec.externalTrafficPolicy === "Local" ? this.#podNodes.get(keyOf(service)) : NODES;
     const routes = this.#speakers.router.routes();
+    const layer2 = addresses.filter((ip) =>
+      this.#speakers.leaders(ip).some((node) => serving?.includes(node)),
+    );
+    const bgp = addresses.filter((ip) => routes.includes(`${ip}/32`));
+    const isListening = spec.ports?.every(({ targetPort }) => targetPort === POD_PORT) === true;
+    const arrives = (ip: string): boolean =>
+      bgp.includes(ip) || (layer2.includes(ip) && IN_LAN.test(ip));
     return {
       addresses,
       pool: metadata.annotations?.[IP_ALLOCATED_FROM_POOL],
-      layer2: addresses.filter((ip) =>
-        this.#speakers.leaders(ip).some((node) => serving?.includes(node)),
-      ),
-      bgp: addresses.filter((ip) => routes.includes(`${ip}/32`)),
+      layer2,
+      bgp,
+      reached: isListening ? addresses.filter(arrives) : [],
       isGranted: status?.conditions?.some(({ reason }) => reason === "Assigned") === true,
     };
   }
 
+  #delete(manifest: TestManifest): void {
+    this.#world.client.remove(typeOf(manifest), manifest.metadata);
+    this.#manifests.delete(`${manifest.kind} ${keyOf(manifest)}`);
+  }
+
   #apply(manifest: TestManifest, podNodes: readonly string[]): void {
+    this.#manifests.set(`${manifest.kind} ${keyOf(manifest)}`, manifest);
     const { client, clock } = this.#world;
     const type = typeOf(manifest);
     const stored = client.peek<CustomResource>(type, manifest.metadata);
@@ -180,7 +228,11 @@ export class PredictedCluster {
 
   #putSlices(service: TestManifest, clusterIps: readonly string[]): void {
     const { name, namespace = "" } = service.metadata;
-    const endpoints = (this.#podNodes.get(keyOf(service)) ?? []).map((nodeName) => ({
+    const { selector, ports } = service.spec ?? {};
+    const isSelected = fieldsOf(selector)["app"] === name;
+    const hasPort = [ports].flat().every((port) => fieldsOf(port)["targetPort"] === POD_PORT);
+    const podNodes = isSelected ? (this.#podNodes.get(keyOf(service)) ?? []) : [];
+    const endpoints = podNodes.map((nodeName) => ({
       addresses: [],
       nodeName,
       conditions: { ready: true },
@@ -190,6 +242,7 @@ export class PredictedCluster {
       this.#world.client.put(endpointSlices, {
         metadata: { namespace, name: `${name}-${addressType}`, labels },
         addressType,
+        ports: hasPort ? [{ name: "", port: 8080 }] : [],
         endpoints,
       });
     }

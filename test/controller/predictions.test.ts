@@ -1,6 +1,7 @@
 /**
  * Lets `simulate apply` and `simulate delete` judge random changes, makes them, and compares what
- * the commands state with what the real controller and speakers then do.
+ * the commands state with what the real controller and speakers then do. Also checks the
+ * rule that a pipeline relies on, with commits that have typing mistakes.
  */
 
 import fc from "fast-check";
@@ -9,11 +10,19 @@ import type { Effect } from "../../cli/diagnosis/change/effect.ts";
 import { Allocator } from "../../lib/allocator/allocator.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { histories } from "../seed.ts";
-import { type ActualService, type ActualState, PredictedCluster } from "./predicted-cluster.ts";
+import { makeAndCheckRule } from "./gate-rule.ts";
+import {
+  type ActualService,
+  type ActualState,
+  type Judgment,
+  PredictedCluster,
+} from "./predicted-cluster.ts";
 import { history, type TestChange } from "./random-changes.ts";
+import { historyWithTypos, withTypo } from "./typos.ts";
 
-type History = typeof history extends fc.Arbitrary<infer T> ? T : never;
-type Predict = (cluster: PredictedCluster, change: TestChange) => Promise<readonly Effect[]>;
+type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
+type History = ValueOf<typeof history>;
+type Predict = (cluster: PredictedCluster, change: TestChange) => Promise<Judgment>;
 
 /** A change, what the command has stated about it, and what has happened. */
 interface Trial {
@@ -28,6 +37,7 @@ const NOTHING: ActualService = {
   pool: undefined,
   layer2: [],
   bgp: [],
+  reached: [],
   isGranted: true,
 };
 const IP = /10\.0\.0\.\d+|fd00::\w+/g;
@@ -42,7 +52,9 @@ function statementsOf(effects: readonly Effect[]): string[] {
       ...lost.map((ip) => `loses ${ip}`),
       ...(/stay pending|have no IP/.test(message) ? ["is pending"] : []),
       ...(reason === "NoLongerAnnounced" ? ["is no longer announced"] : []),
-      ...(reason === "NotAnnounced" ? ["gets an unannounced IP"] : []),
+      ...(message.startsWith("Wouldn't be announced at its new IP")
+        ? ["gets an unannounced IP"]
+        : []),
       ...(reason === "LosesMode" ? ["loses a mode"] : []),
     ];
     return facts.map((fact) => `${namespace}/${name} ${fact}`);
@@ -163,8 +175,9 @@ async function check(
     for (const change of changes) {
       await cluster.deleteInvalid();
       const before = cluster.actual();
-      const effects = await predict(cluster, change);
-      await cluster.make(change);
+      const judgment = await predict(cluster, change);
+      const { effects } = judgment;
+      await makeAndCheckRule(cluster, change, judgment);
       expectSame({ change, effects, before, after: cluster.actual() });
       reasons.push(...effects.map(({ reason }) => reason));
     }
@@ -191,6 +204,46 @@ test("it catches a prediction that doesn't free the IP of a deleted Service", as
     return cluster.predict(change).finally(() => bug.mockRestore());
   };
   const property = fc.asyncProperty(history, async (each) => void (await check(each, withBug)));
+  const { errorInstance } = await fc.check(property, { seed: 1, numRuns: 200, endOnFailure: true });
+  expect(errorInstance).toMatchObject({ name: "AssertionError" });
+});
+
+/** Acts as a pipeline, which applies only the commits that pass. Returns all exit codes. */
+async function runPipeline(
+  { configuration, services, podNodes, commits }: ValueOf<typeof historyWithTypos>,
+  flags = "",
+): Promise<unknown[]> {
+  const cluster = new PredictedCluster();
+  const codes: unknown[] = [];
+  await cluster.start(configuration);
+  try {
+    await cluster.make({ verb: "apply", manifests: services }, podNodes);
+    for (const commit of commits) {
+      const change = "verb" in commit ? commit : withTypo(cluster.manifests(), commit);
+      const judgment = await cluster.predict(change, flags);
+      if (judgment.code === 0) await makeAndCheckRule(cluster, change, judgment);
+      codes.push(judgment.code);
+    }
+  } finally {
+    await cluster.stop();
+  }
+  return codes;
+}
+
+test("a commit that passes does no harm, even with a typing mistake", async () => {
+  const codes = new Set<unknown>();
+  const property = fc.asyncProperty(historyWithTypos, async (each) => {
+    for (const code of await runPipeline(each)) codes.add(code);
+  });
+  await fc.assert(property, histories(20));
+  expect(codes).toEqual(new Set([0, 1, 2]));
+});
+
+test("it catches a command that passes what it only assumes", async () => {
+  const property = fc.asyncProperty(
+    historyWithTypos,
+    async (each) => void (await runPipeline(each, " --accept-assumptions")),
+  );
   const { errorInstance } = await fc.check(property, { seed: 1, numRuns: 200, endOnFailure: true });
   expect(errorInstance).toMatchObject({ name: "AssertionError" });
 });

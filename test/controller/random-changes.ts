@@ -23,6 +23,8 @@ export interface TestChange {
 
 /** The nodes of the cluster. */
 export const NODES = ["node1", "node2", "node3"];
+/** The name of the only port that the pods have. */
+export const POD_PORT = "http";
 const POOLS = ["a", "b", "c"];
 const PEERS = ["left", "right"];
 
@@ -139,7 +141,7 @@ const service: fc.Arbitrary<TestManifest> = fc
     spec: {
       type,
       ipFamilyPolicy,
-      ports: [{ port }],
+      ports: [{ port, targetPort: POD_PORT }],
       selector: { app: `s${id}` },
       externalTrafficPolicy: use === "local" ? "Local" : "Cluster",
     },
@@ -166,7 +168,8 @@ const anything = fc.oneof(
   { weight: 1, arbitrary: labeled("Namespace", ["default", "shop"]) },
 );
 
-const change: fc.Arbitrary<TestChange> = fc.oneof(
+/** Any change. */
+export const change: fc.Arbitrary<TestChange> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({ verb: oneOf("apply" as const), manifests: listOf(anything, 1, 4) }),
@@ -184,3 +187,6 @@ export const history = fc.record({
   podNodes: fc.subarray(NODES, { minLength: 1 }),
   changes: fc.array(change, { minLength: 1, maxLength: 6, size: "max" }),
 });
+
+/** The Services of a small cluster. */
+export const someServices = listOf(service, 2, 4);

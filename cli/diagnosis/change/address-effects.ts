@@ -104,7 +104,9 @@ function asksToLeave(
 
 function refusalEffect(why: string, { before, after }: ComparedService): ServiceEffect {
   const isPending = after.addresses.length === 0;
-  const isKnown = isPending ? before?.addresses.length === 0 : before?.unmet !== undefined;
+  const isKnown = isPending
+    ? before?.addresses.length === 0 && before.unmet?.reason === after.unmet?.reason
+    : before?.unmet !== undefined;
   const what = isPending
     ? "Would stay pending."
     : `Would have ${describeAddresses(after)}, but not what it requests.`;

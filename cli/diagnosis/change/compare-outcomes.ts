@@ -156,17 +156,36 @@ function trafficEffect(
       nextStep,
     };
   }
+  return unannouncedEffect(service, { before, after });
+}
+
+/**
+ * The effect on an IP that isn't announced, and that replaces none that was. It's an error if
+ * `doctor` would have a new one, by its reason, that follows from the objects.
+ */
+function unannouncedEffect(
+  service: AssignedService,
+  { before, after }: Pick<Comparison, "before" | "after">,
+): ServiceEffect | undefined {
+  const key = keyOf(service.object);
+  const { unserved } = after.serving.of(key);
   const had = (before.services.get(key)?.addresses ?? []).map(familyOf);
-  const gained = after.serving.of(key).unserved.find((each) => !had.includes(familyOf(each)));
-  const failure = gained === undefined ? undefined : after.serving.failureOf(key, gained);
+  const gained = unserved.find((each) => !had.includes(familyOf(each)));
+  const failure = after.serving.failureOf(key, gained);
   if (failure === undefined) return undefined;
+  const isOld = before.serving
+    .of(key)
+    .unserved.some((each) => before.serving.failureOf(key, each)?.reason === failure.reason);
+  // A cluster without speakers only assigns IPs.
+  const hasSpeakers = after.serving.view.cluster.parts.speakers.all.size > 0;
+  const isError = hasSpeakers && !isOld && !SAID_BY_REPORTS.has(failure.reason);
+  if (gained === undefined && !isError) return undefined;
   const { message, nextStep } = withoutGuesses(failure, service);
-  const what = "Wouldn't be announced at its new IP.";
-  // A Service that is pending now is no worse off. A cluster without speakers only assigns IPs.
-  const isNew =
-    after.serving.view.cluster.parts.speakers.all.size > 0 &&
-    before.services.get(key)?.addresses.length !== 0;
-  const severity = isNew && !SAID_BY_REPORTS.has(failure.reason) ? "error" : "warning";
+  const what =
+    gained === undefined
+      ? "Would stay unannounced, for a new reason."
+      : "Wouldn't be announced at its new IP.";
+  const severity = isError ? "error" : "warning";
   return { severity, reason: "NotAnnounced", message: `${what} ${message}`, nextStep };
 }
 
