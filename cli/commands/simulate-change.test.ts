@@ -227,20 +227,18 @@ describe("simulate apply", () => {
       l2Advertisements: [resource("layer2", invalid)],
       l2Statuses: [l2Status("web", "node1")],
     };
-    const harm = [1, "error web NoLongerAnnounced"];
+    const harm = [1, "error web NoLongerAnnounced", "warning pool PoolNotAnnounced"];
     const forNoNode = { nodeSelectors: [{ matchLabels: { a: "b" } }] };
     const apply = (object: object): Promise<unknown[]> => judge("apply -f file", [object], cluster);
     expect(await judge("delete l2advertisement/layer2", [], cluster)).toEqual(harm);
     expect(await apply(own("L2Advertisement", "layer2", forNoNode))).toEqual([
-      ...harm,
+      1,
+      "error db NotAnnounced",
+      "error web NoLongerAnnounced",
       "warning layer2 NoNodeSelected",
     ]);
     expect(await apply(FOR_ALL_POOLS)).toEqual([0]);
-    expect(await apply(pool("new", "10.1.0.0/28"))).toEqual([
-      0,
-      "warning layer2 Invalid",
-      "warning new PoolNotAnnounced",
-    ]);
+    expect(await apply(pool("new", "10.1.0.0/28"))).toEqual([0, "warning layer2 Invalid"]);
   });
 
   test("the repair of a pool during a grace period is no harm", async () => {

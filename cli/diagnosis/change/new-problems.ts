@@ -31,8 +31,8 @@ export function newProblems(
     });
 }
 
-/** An error is old if its object has it already, because a partial repair changes its message. */
-function identityOf({ severity, subject, reason, message }: Problem): string {
+/** A problem is old if its object has it already, because a partial repair changes its message. */
+function identityOf({ subject, reason }: Problem): string {
   const { kind, namespace, name } = subject;
-  return JSON.stringify([kind, namespace, name, reason, severity === "error" || message]);
+  return JSON.stringify([kind, namespace, name, reason]);
 }
