@@ -43,6 +43,12 @@ const CHECK_MS = 500;
  * The time must suffice to hear the other speakers.
  */
 const START_MS = 3_000;
+/**
+ * The longest time after the start for which a node with a failing kube-proxy is undecided. With
+ * less, it hasn't heard the other speakers yet. With more, the routes that routers have kept after
+ * a crash can expire.
+ */
+const UNDECIDED_MS = 1_000;
 
 const MESSAGES = {
   NotReady:
@@ -76,7 +82,7 @@ export interface ForwardingHealthOptions {
     /** Calls the listener whenever this node's state has changed. */
     listen(listener: (state: KubeProxyState) => void): void;
   };
-  /** Called when `reason` has changed. */
+  /** Called when `reason` or `isUndecided` has changed. */
   readonly onChange: () => void;
 }
 
@@ -90,6 +96,7 @@ export class ForwardingHealth {
   /** When `#fault` begins or ends. Undefined while it agrees with `#faultNow`. */
   #changesAt: Instant | undefined;
   #reason: BackupReason | undefined;
+  #isUndecided = false;
   #isRunning = false;
   #timer: Timer | undefined;
 
@@ -103,6 +110,15 @@ export class ForwardingHealth {
   /** Why this node sends backup routes. Undefined while it sends its usual routes. */
   get reason(): BackupReason | undefined {
     return this.#reason;
+  }
+
+  /**
+   * Whether the speaker has just started, and `reason` depends on speakers that it may not have
+   * heard yet. Usual routes would replace the backup routes that routers have kept from the
+   * previous speaker, and so cut connections twice.
+   */
+  get isUndecided(): boolean {
+    return this.#isUndecided;
   }
 
   /** Starts the checks. Call it once, when all Nodes are known. */
@@ -135,7 +151,13 @@ export class ForwardingHealth {
     const mayChange = reason !== undefined || this.#isNotReady || this.#fails;
     if (mayChange) this.#timer = clock.after(CHECK_MS, () => this.#check());
 
-    if (reason === this.#reason) return;
+    const wasUndecided = this.#isUndecided;
+    this.#isUndecided =
+      reason === undefined && this.#fails && isWithin(UNDECIDED_MS, this.#startedAt, now);
+    if (reason === this.#reason) {
+      if (wasUndecided && !this.#isUndecided) onChange();
+      return;
+    }
     this.#reason = reason;
     const state = reason ?? "Fit";
     if (advertises(node)) log.info("bgpBackupRoutes", { msg: MESSAGES[state], reason: state });
