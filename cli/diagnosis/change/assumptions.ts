@@ -4,8 +4,12 @@
  * and that clients find an IP in any subnet.
  */
 
+import { configText } from "../../../lib/config/config.ts";
+import type { SpeakerReports } from "../../../lib/diagnosis/cluster/speaker-reports.ts";
 import { type Service, splitKey } from "../../../lib/kube/objects.ts";
+import { memoize } from "../../../lib/memoize.ts";
 import { familyOf, parseIpAddress, rangeContains } from "../../../lib/net/ip-address.ts";
+import { subnetsOf } from "../../../lib/status/reported-subnets.ts";
 import { listOf } from "../../../lib/wording.ts";
 import type { Outcomes } from "../serving/outcomes.ts";
 import { withoutAddresses } from "./cluster-outcome.ts";
@@ -27,10 +31,11 @@ export function assumptionEffects(
   return [...after.services].flatMap(([key, { object, chosen }]): Effect[] => {
     const formerKey = formerKeys.get(key) ?? key;
     const former = before.services.get(formerKey)?.object;
-    const [was, is] = [servedIn(before.serving, formerKey), servedIn(after.serving, key)];
-    if (former === undefined || was.length === 0 || is.length === 0) return [];
+    if (former === undefined) return [];
+    const is = servedIn(after.serving, key);
+    const was = (): string[] => servedIn(before.serving, formerKey);
     const workedBefore = (address: string): boolean =>
-      was.some(
+      was().some(
         (each) =>
           familyOf(each) === familyOf(address) &&
           paths.doubtAbout(formerKey, each, before.serving) === undefined,
@@ -39,8 +44,11 @@ export function assumptionEffects(
       const doubt = paths.doubtAbout(key, address, after.serving);
       return doubt !== undefined && workedBefore(address) ? doubt : [];
     });
-    const conditions = [...new Set(ofPaths), ...doubtsAboutPods(former, object, pods)];
-    if (conditions.length === 0) return [];
+    const conditions = [
+      ...new Set(ofPaths),
+      ...(former.spec === object.spec ? [] : doubtsAboutPods(former, object, pods)),
+    ];
+    if (conditions.length === 0 || is.length === 0 || was().length === 0) return [];
     const message = `Would be served only if ${conditions.join(", and if ")}.`;
     return [
       {
@@ -147,6 +155,20 @@ class KnownPaths {
   }
 }
 
+/** The different sets of subnets that the nodes have. Most clusters have one. */
+const networksOf = memoize(({ byNode }: SpeakerReports) => {
+  const all = [...byNode.values()].flatMap(({ interfaces }) =>
+    interfaces ? [interfaces.flatMap(subnetsOf)] : [],
+  );
+  return [...new Map(all.map((subnets) => [configText(subnets), subnets])).values()];
+});
+
 function isOutsideSubnet(key: string, address: string, outcomes: Outcomes): boolean {
+  // That spares the election, which takes long with many nodes.
+  const ip = parseIpAddress(address);
+  const isEverywhere = networksOf(outcomes.view.cluster.reports).every((subnets) =>
+    subnets.some((subnet) => rangeContains(subnet, ip)),
+  );
+  if (isEverywhere) return false;
   return outcomes.electionOf(key)?.isInSubnet(outcomes.leaderOf(key), address) === false;
 }

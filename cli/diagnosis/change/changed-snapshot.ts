@@ -9,7 +9,7 @@ import { appliedObject } from "./applied-object.ts";
 import { KnownPods } from "./known-pods.ts";
 import { knownSessions } from "./known-sessions.ts";
 import { CHANGEABLE_LISTS, type ChangeableList, type Manifest } from "./manifest.ts";
-import { withClusterIps } from "./service-defaults.ts";
+import { hasSameMeaning, withClusterIps } from "./service-defaults.ts";
 
 /** The objects that a user applies, in order, and those that they delete. */
 export interface ProposedChange {
@@ -40,17 +40,19 @@ export function changedSnapshot(
   const lists = Object.fromEntries(entries) as Pick<SnapshotLists, ChangeableList>;
   const stored = new Map(snapshot.services.map((service) => [keyOf(service), service]));
   const applied = keysIn("services", change.applied);
-  const services = lists.services.map((service) =>
-    applied.has(keyOf(service))
-      ? withClusterIps(service, stored.get(keyOf(service)), clusterFamilies)
-      : service,
-  );
+  // A pipeline applies all Services each time. Those that stay as they are cost little that way.
+  const services = lists.services.map((service) => {
+    if (!applied.has(keyOf(service))) return service;
+    const former = stored.get(keyOf(service));
+    const next = withClusterIps(service, former, clusterFamilies);
+    return former !== undefined && hasSameMeaning(former, next) ? former : next;
+  });
+  const edited = services.filter((service) => service !== stored.get(keyOf(service)));
+  const editedKeys = new Set(edited.map(keyOf));
   const pods = new KnownPods(snapshot);
   const endpointSlices = [
-    ...snapshot.endpointSlices.filter((slice) => !isSliceOfAny(slice, applied)),
-    ...services
-      .filter((service) => applied.has(keyOf(service)))
-      .flatMap((service) => pods.slicesOf(service, lists.nodes)),
+    ...snapshot.endpointSlices.filter((slice) => !isSliceOfAny(slice, editedKeys)),
+    ...edited.flatMap((service) => pods.slicesOf(service, lists.nodes)),
   ];
   return {
     ...snapshot,

@@ -3,6 +3,7 @@
  * and the speakers' rules then say whether it's served there.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { lostAllocationsOf } from "../../../lib/allocator/allocation.ts";
 import type { Allocator } from "../../../lib/allocator/allocator.ts";
 import { digestOf } from "../../../lib/allocator/former-addresses.ts";
@@ -17,8 +18,10 @@ import {
   settle,
   type SettledService,
 } from "../../../lib/assignment/settle.ts";
+import { allocatedFromPoolOf } from "../../../lib/config/annotations.ts";
 import type { Config } from "../../../lib/config/config.ts";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
+import { gainedAddressOf } from "../../../lib/config/service-conditions.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { type CustomResource, keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { formatIpAddress, type IpAddress, sameAddresses } from "../../../lib/net/ip-address.ts";
@@ -86,13 +89,26 @@ export function outcomeOf(
     services.set(keyOf(service), assignedService(service, each, remembered));
   }
   hideChosenAddresses(services);
-  const objects = [...settled.values()].map(({ object }) => object);
+  const objects = snapshot.services.map((service) => {
+    const { object = service } = settled.get(keyOf(service)) ?? {};
+    return isSameForSpeakers(service, object) ? service : object;
+  });
   const pools = snapshot.pools.map((pool) => withCounters(pool, allocator));
   const isAsStored = !changed && objects.every((each, at) => each === snapshot.services[at]);
   const view = isAsStored
     ? { ...stored, snapshot: { ...snapshot, pools } }
     : viewOf({ ...snapshot, services: objects, pools }, speakers, changed && stored);
   return { services, serving: new Outcomes(view), allocator };
+}
+
+/** Whether the controller changes nothing of the Service that speakers go by. */
+function isSameForSpeakers(stored: Service, settled: Service): boolean {
+  const partOf = (service: Service): unknown[] => [
+    service.status?.loadBalancer?.ingress?.map(({ ip }) => ip).join(),
+    allocatedFromPoolOf(service.metadata),
+    gainedAddressOf(service),
+  ];
+  return stored === settled || isDeepStrictEqual(partOf(stored), partOf(settled));
 }
 
 /** Herald's loadBalancerClass. It's empty if there is none. */

@@ -1,5 +1,6 @@
 /** What Kubernetes adds to a Service that is applied: its IP families. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import type { CustomResource, Service } from "../../../lib/kube/objects.ts";
 import { familyOf, type IpFamily } from "../../../lib/net/ip-address.ts";
@@ -53,6 +54,33 @@ export function withClusterIps(
   const ipFamilies = ipFamilyPolicy === "SingleStack" ? all.slice(0, 1) : all;
   const clusterIPs = ipFamilies.map((family) => ANY_ADDRESS[family]);
   return { ...service, spec: { ...spec, ipFamilyPolicy, ipFamilies, clusterIPs } };
+}
+
+/** Whether two versions of a Service get the same IPs, and are served in the same way. */
+export function hasSameMeaning(a: Service, b: Service): boolean {
+  return isDeepStrictEqual(meaningOf(a), meaningOf(b));
+}
+
+function meaningOf(service: Service): unknown[] {
+  const { metadata, spec } = service;
+  return [
+    metadata.labels ?? {},
+    metadata.annotations ?? {},
+    spec.type ?? "ClusterIP",
+    spec.selector ?? {},
+    spec.ports?.map(({ name, port, protocol, targetPort }) => [
+      name || "",
+      port,
+      protocol ?? "TCP",
+      targetPort || port,
+    ]),
+    spec.externalIPs ?? [],
+    spec.externalTrafficPolicy || "Cluster",
+    spec.ipFamilyPolicy ?? "SingleStack",
+    clusterIpsOf(service).map(familyOf),
+    spec.loadBalancerClass,
+    spec.loadBalancerIP,
+  ];
 }
 
 function clusterIpsOf({ spec }: Service): string[] {

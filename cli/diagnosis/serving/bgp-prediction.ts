@@ -38,6 +38,12 @@ interface NodeRoutes {
   readonly byPrefix: ReadonlyMap<string, readonly BgpAnnouncement[]>;
 }
 
+/** The addresses for which routers get one prefix, and the nodes with the best routes to it. */
+interface Senders {
+  readonly addresses: ReadonlySet<string>;
+  readonly best: readonly string[];
+}
+
 /** The BGP routes in one state of a cluster. */
 export class BgpPrediction {
   readonly #view: ClusterView;
@@ -46,6 +52,7 @@ export class BgpPrediction {
   /** The Services whose routes can affect each other, by the prefix that `#blockOf` returns. */
   #blocks: ReadonlyMap<string, readonly { readonly entry: ServiceWithEndpoints }[]> | undefined;
   readonly #routes = new Map<string, readonly NodeRoutes[]>();
+  readonly #senders = new Map<string, Senders>();
   #ofAllNodes: BgpConfig | undefined;
 
   constructor(view: ClusterView) {
@@ -102,7 +109,7 @@ export class BgpPrediction {
   /** For each node, its routes that contain the address, whichever Service they are for. */
   routesTo(address: string): Advertiser[] {
     const ip = parseIpAddress(address);
-    const prefixes = this.#lengthsFor(ip).map((length) => formatPrefix(prefixOf(ip, length)));
+    const prefixes = this.#prefixesOf(ip);
     return this.#routesIn(this.#blockOf(ip)).flatMap(({ node, byPrefix }) => {
       const announcements = prefixes.flatMap((prefix) => byPrefix.get(prefix) ?? []);
       return announcements.length === 0 ? [] : { node, announcements };
@@ -118,22 +125,39 @@ export class BgpPrediction {
    * The nodes to which routers send the traffic of an address: those with the best routes, apart
    * from the preferences that advertisements set. Empty unless a node announces this very address.
    */
-  preferredFor(address: string): string[] {
-    const all = this.routesTo(address);
-    if (!all.some((each) => this.sends(each, address))) return [];
-    const levels = all.flatMap(({ node, announcements }) => {
-      const sent = announcements.filter((each) =>
+  preferredFor(address: string): readonly string[] {
+    const ip = parseIpAddress(address);
+    const block = this.#blockOf(ip);
+    const longestFirst = this.#prefixesOf(ip)
+      .toReversed()
+      .map((prefix) => this.#sendersOf(prefix, block));
+    if (!longestFirst.some(({ addresses }) => addresses.has(address))) return [];
+    return longestFirst.find(({ best }) => best.length > 0)?.best ?? [];
+  }
+
+  #sendersOf(prefix: string, block: string): Senders {
+    const known = this.#senders.get(prefix);
+    if (known !== undefined) return known;
+    const addresses = new Set<string>();
+    const levels = this.#routesIn(block).flatMap(({ node, byPrefix }) => {
+      const sent = (byPrefix.get(prefix) ?? []).filter((each) =>
         node.peers.some((peer) => this.reaches(node.name, peer, each)),
       );
-      if (sent.length === 0) return [];
-      const longest = Math.max(...sent.map(({ route }) => route.length));
-      const used = sent.map(({ route }) => route).filter(({ length }) => length === longest);
-      return { name: node.name, longest, level: Math.min(...used.map(backupLevelOf)) };
+      for (const { ip } of sent) addresses.add(ip);
+      const level = sent.reduce(
+        (least, { route }) => Math.min(least, backupLevelOf(route)),
+        Infinity,
+      );
+      return sent.length === 0 ? [] : { name: node.name, level };
     });
-    const [best] = levels.toSorted((a, b) => b.longest - a.longest || a.level - b.level);
-    return levels
-      .filter(({ longest, level }) => longest === best?.longest && level === best.level)
-      .map(({ name }) => name);
+    const lowest = Math.min(...levels.map(({ level }) => level));
+    const best = levels.filter(({ level }) => level === lowest).map(({ name }) => name);
+    this.#senders.set(prefix, { addresses, best });
+    return { addresses, best };
+  }
+
+  #prefixesOf(ip: IpAddress): string[] {
+    return this.#lengthsFor(ip).map((length) => formatPrefix(prefixOf(ip, length)));
   }
 
   /** The lengths that a route to the address can have, the shortest first. */

@@ -106,16 +106,33 @@ export class Outcomes {
   #compute(entry: ServiceEntry | undefined): Outcome {
     if (entry === undefined) return { addresses: [], layer2: [], bgp: [], unserved: [] };
     const addresses = addressesOf(entry);
-    const layer2 = this.#servedInLayer2(entry, addresses);
+    // A comparison seldom needs both modes of the earlier state.
+    let layer2: readonly string[] | undefined;
+    let bgp: readonly string[] | undefined;
+    const inLayer2 = (): readonly string[] => (layer2 ??= this.#servedInLayer2(entry, addresses));
+    const overBgp = (): readonly string[] => (bgp ??= this.#servedOverBgp(entry, addresses));
+    return {
+      addresses,
+      get layer2() {
+        return inLayer2();
+      },
+      get bgp() {
+        return overBgp();
+      },
+      get unserved() {
+        return addresses.filter((each) => !inLayer2().includes(each) && !overBgp().includes(each));
+      },
+    };
+  }
+
+  #servedOverBgp(entry: ServiceEntry, addresses: readonly string[]): readonly string[] {
     const advertisers = this.bgp.advertisersOf(entry);
-    const bgp = addresses.filter((address) => {
+    return addresses.filter((address) => {
       if (!advertisers.some((each) => this.bgp.sends(each, address))) return false;
       // Only the routes of another Service can draw the traffic to a node without a pod.
       if (!entry.info.localTraffic || !this.bgp.mayOverlap(address)) return true;
       return this.nextHopsOf(address).every((node) => hasPod(entry, address, node));
     });
-    const unserved = addresses.filter((each) => !layer2.includes(each) && !bgp.includes(each));
-    return { addresses, layer2, bgp, unserved };
   }
 
   #servedInLayer2(entry: ServiceEntry, addresses: readonly string[]): readonly string[] {
@@ -134,8 +151,9 @@ export class Outcomes {
  */
 export function lossOf(key: string, before: Outcomes, after: Outcomes): Explanation | undefined {
   const [was, is] = [before.of(key), after.of(key)];
-  const served = new Set([...was.layer2, ...was.bgp].map(familyOf));
-  const lost = is.unserved.find((address) => served.has(familyOf(address)));
+  const lost = is.unserved.find((address) =>
+    [...was.layer2, ...was.bgp].map(familyOf).includes(familyOf(address)),
+  );
   if (lost !== undefined) return after.failureOf(key, lost);
   const unrouted = is.layer2.find((each) => was.bgp.includes(each) && !is.bgp.includes(each));
   const entry = after.view.services.get(key);

@@ -1,4 +1,5 @@
 /** A snapshot, parsed and indexed once for all reports and checks. */
+import { isDeepStrictEqual } from "node:util";
 import { compareText } from "../../../lib/compare-text.ts";
 import { type BgpResources, parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
 import type { FieldError } from "../../../lib/config/config.ts";
@@ -171,7 +172,7 @@ export function viewOf(
     externalIpUsers: externalIpUsers(snapshot.services, speakers.settings.loadBalancerClass),
     localSharers: localSharersOf(snapshot.services, snapshot.bgpStatuses),
   });
-  const services = entriesOf(snapshot, cluster, leaders);
+  const services = entriesOf(snapshot, cluster, leaders, previous);
   const table = tableOf(services, cluster);
   return {
     snapshot,
@@ -249,8 +250,10 @@ function entriesOf(
   snapshot: Snapshot,
   cluster: ClusterInfo,
   leaders: ReadonlyMap<string, LeaderStatus>,
+  previous: ClusterView | undefined,
 ): ReadonlyMap<string, ServiceEntry> {
   const slices = Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice);
+  const formerSlices = Map.groupBy(previous?.snapshot.endpointSlices ?? [], serviceKeyOfSlice);
   const routes = Map.groupBy(
     snapshot.bgpStatuses
       .map(routeStatus)
@@ -264,7 +267,10 @@ function entriesOf(
     )
     .map((object): [string, ServiceEntry] => {
       const key = keyOf(object);
-      const backends = backendsOf(object, slices.get(key) ?? []);
+      const former = previous?.services.get(key);
+      const isSame =
+        former?.object === object && isDeepStrictEqual(slices.get(key), formerSlices.get(key));
+      const backends = isSame ? former : backendsOf(object, slices.get(key) ?? []);
       const planned = (routes.get(key) ?? []).toSorted((a, b) => compareText(a.node, b.node));
       const sent = sentRoutes(planned, backends.info.ingress, cluster);
       return [key, { object, ...backends, leader: leaders.get(key), routes: planned, sent }];
