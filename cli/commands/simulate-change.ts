@@ -160,7 +160,7 @@ async function readManifests(
   const { filename: paths = [], recursive } = flags;
   const files = await Promise.all(paths.map((path) => context.readFiles(path, { recursive })));
   const chosen = flags.namespace === undefined ? "" : shell` --namespace ${flags.namespace}`;
-  const command = [`kubectl herald simulate ${verb} -f -`, ...rest].join(" ") + chosen;
+  const command = [shell`kubectl herald simulate ${verb} -f -`, ...rest].join(" ") + chosen;
   const parsed = parseManifests(files.flat(), namespace, command);
   // A pipeline must not pass because the program that renders its manifests has failed.
   if (paths.length > 0 && parsed.manifests.length + parsed.others.length === 0) {

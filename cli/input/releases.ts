@@ -33,7 +33,8 @@ function ofFlux(metadata: Json, spec: Json): Release[] {
       namespace: textOf(targetNamespace ?? metadata["namespace"]) || undefined,
       chart: lastPartOf(chart ?? fieldsOf(chartRef)["name"]),
       values: fieldsOf(values),
-      hasAllValues: !isCopy && areEmpty(valuesFrom, valuesFiles, postRenderers),
+      hasAllValues:
+        !isCopy && typeof values !== "string" && areEmpty(valuesFrom, valuesFiles, postRenderers),
     },
   ];
 }
@@ -108,10 +109,11 @@ function ofWorkload(metadata: Json, spec: Json): Release[] {
   ];
 }
 
-/** The values in a text of YAML. Undefined if it can't be read, which Helm then reports. */
+/** The values in a text of YAML. Undefined if it's invalid, or only a placeholder. */
 function valuesIn(text: unknown): Json | undefined {
   try {
-    return fieldsOf(yamlDocumentsOf(textOf(text))[0]?.value);
+    const values = yamlDocumentsOf(textOf(text))[0]?.value;
+    return typeof values === "string" ? undefined : fieldsOf(values);
   } catch (error) {
     if (error instanceof YamlError) return undefined;
     throw error;

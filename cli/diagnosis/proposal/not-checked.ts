@@ -56,7 +56,7 @@ export function notCheckedFor(
     [passwords.length > 0, `the password of BGPPeer ${listOf(passwords)}`],
     [
       verb === "apply" && skipped.length < others.length,
-      "Herald's other Helm values, and those from other files",
+      "Helm values other than an inline layer2Addresses or loadBalancerClass",
     ],
     [
       changesBgp || has("GetsAddress") || has("ChangesAddress") || has("LosesMode"),
