@@ -5,11 +5,11 @@ import { expect, test } from "vitest";
 import { askKubeProxy, type KubeProxyAnswer } from "./kube-proxy-probe.ts";
 
 /** The answers of a server with this listener, and of its port after the server has closed. */
-async function answersOf(listener: RequestListener): Promise<KubeProxyAnswer[]> {
+async function answersOf(listener: RequestListener, ms?: number): Promise<KubeProxyAnswer[]> {
   const server = createServer(listener).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
-  const answer = await askKubeProxy(port);
+  const answer = await askKubeProxy(port, ms);
   await once(server.close(), "close");
   return [answer, await askKubeProxy(port)];
 }
@@ -34,3 +34,20 @@ test("a connection that breaks is no answer", async () => {
   const [answer] = await answersOf(({ socket }) => socket.destroy());
   expect(answer).toEqual({ kind: "silent" });
 });
+
+test.each([
+  [200, 1, undefined, "healthy"],
+  [503, 1, 300, "other"],
+  [503, 10_000, undefined, "other"],
+])(
+  "an endless answer %i, in pieces of %i bytes, is cut off",
+  async (code, bytes, ms, kind) => {
+    const [answer] = await answersOf((_, response) => {
+      response.writeHead(code);
+      const timer = setInterval(() => response.write(" ".repeat(bytes)), 10);
+      response.on("close", () => clearInterval(timer));
+    }, ms);
+    expect(answer).toEqual({ kind });
+  },
+  3_000,
+);
