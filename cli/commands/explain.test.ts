@@ -102,15 +102,17 @@ describe("kubectl herald explain", () => {
   });
 
   test.each([
-    ["2999-01-01T00:00:00Z", true],
-    ["2001-01-01T00:00:00Z", false],
-  ])("says who had a free IP that is remembered until %s: %s", async (until, isNamed) => {
-    const rememberedAddresses = [{ service: "default/shop", addresses: ["10.0.0.77"], until }];
+    ["default/shop", "2999-01-01T00:00:00Z", true],
+    ["default/shop", "2001-01-01T00:00:00Z", false],
+    // This Service is back with another IP, which has ended the record.
+    ["default/web", "2999-01-01T00:00:00Z", false],
+  ])("says that a free IP is remembered for %s until %s: %s", async (key, until, isNamed) => {
+    const rememberedAddresses = [{ service: key, addresses: ["10.0.0.77"], until }];
     const spec = { addresses: ["10.0.0.0/24"] };
     const pools = [{ ...resource("pool", spec), status: { rememberedAddresses } }];
     const { out } = await herald("explain 10.0.0.77", { pools });
     expect(out).toContain("10.0.0.77 is free");
-    expect(out.includes("Service default/shop had it")).toBe(isNamed);
+    expect(out.includes(`Service ${key} had it`)).toBe(isNamed);
   });
 
   test("checks kube-proxy too", async () => {

@@ -5,7 +5,9 @@ import { PoolRange } from "../../../lib/allocator/pool-range.ts";
 import { recordedFormerOf } from "../../../lib/assignment/assignment-condition.ts";
 import { rememberedIn } from "../../../lib/assignment/remembered-status.ts";
 import { readServiceRequest } from "../../../lib/assignment/service-request.ts";
+import { statusAddresses } from "../../../lib/assignment/service-status.ts";
 import type { Pool } from "../../../lib/config/config.ts";
+import { keyOf } from "../../../lib/kube/objects.ts";
 import {
   formatIpAddress,
   includesAddress,
@@ -99,12 +101,15 @@ function wishesFor(ip: IpAddress, { services, cluster }: ClusterView): string[] 
 
 /** A sentence for each Service that had the address until it was deleted, or changed its type. */
 function formerOwnersOf(ip: IpAddress, { snapshot }: ClusterView): string[] {
+  // A record ends when its Service has an IP again, but can stay in the status.
+  const isBack = (key: string): boolean =>
+    snapshot.services.some((each) => keyOf(each) === key && statusAddresses(each).length > 0);
   return rememberedIn(snapshot.pools, Date.parse(snapshot.at))
-    .filter(({ addresses }) => includesAddress(addresses, ip))
+    .filter(({ service, addresses }) => includesAddress(addresses, ip) && !isBack(service))
     .map(
       ({ service, until }) =>
         `Service ${service} had it before it was deleted or changed its type. ` +
-        `Until ${formatDeadline(until)}, that Service gets it first, and others get it last.`,
+        `Until ${formatDeadline(until)}, that Service prefers it, and others get it last.`,
     );
 }
 
