@@ -151,13 +151,6 @@ describe.each([false, true])("with restarts: %s", (restarts) => {
   test.each<[string, (world: Cluster) => void]>([
     ["requests a pool", (world) => world.annotate("shop", { [POOL]: "lan" })],
     ["gets a sharing key", (world) => world.annotate("shop", { [KEY]: "key" })],
-    [
-      "is created again",
-      (world) => {
-        world.drop("shop");
-        world.service("shop");
-      },
-    ],
   ])("a Service gets nothing back after it %s", async (_name, change) => {
     const world = await withShop();
     await world.lan("fd00::1/128");

@@ -156,7 +156,22 @@ describe.each([false, true])("with restarts: %s", (restarts) => {
     const world = await afterDeletion([RANGE, "fd00::1-fd00::9"], { spec });
     await create(world, { mail: { annotations: { [REQUEST]: "10.0.0.1" } } });
     const ips = await create(world, { admin: { spec }, shop: { spec } });
-    expect(ips).toEqual(["10.0.0.2,fd00::2", "fd00::1,10.0.0.3"]);
+    expect(ips).toEqual(["10.0.0.2,fd00::2", "10.0.0.3,fd00::1"]);
+  });
+
+  test("a dual-stack Service that requests one IP lists its two in the same order", async () => {
+    const world = new Cluster(restarts);
+    await world.lan([RANGE, "fd00::1-fd00::9"]);
+    const shop = { spec: DUAL_STACK, annotations: { [REQUEST]: "10.0.0.5" } };
+    const before = await create(world, { shop });
+    await drop(world, "shop");
+    expect(await create(world, { shop })).toEqual(before);
+  });
+
+  test("the records outlast a typo in the pool", async () => {
+    const world = await afterDeletion();
+    for (const range of [OTHER, RANGE]) await world.lan(range);
+    expect(await create(world, { admin: {}, shop: {} })).toEqual(["10.0.0.2", "10.0.0.1"]);
   });
 
   test.each([
@@ -182,16 +197,24 @@ test("the 100 newest records are kept, without a further write", async () => {
   expect(await create(world, { s49: {}, s50: {} })).toEqual(["10.0.0.0", "10.0.0.50"]);
 });
 
-test("the records outlive their pool while the controller runs", async () => {
-  const world = new Cluster(false);
-  world.service("shop", { ingress: ["10.0.0.5"] });
-  await world.lan(RANGE);
-  world.dropPool("lan");
-  await drop(world, "shop");
-  await create(world, { shop: {} });
-  await world.lan(RANGE);
-  expect(world.ip("shop")).toBe("10.0.0.5");
-});
+test.each([
+  ["still has its IP", 0, {}, "10.0.0.5"],
+  ["has lost its IP", MINUTE, {}, "10.0.0.5"],
+  ["has lost its IP", MINUTE, { autoAssign: false }, undefined],
+])(
+  "a Service that %s is recreated %d ms after its pool went, which returns with %j",
+  async (_name, ms, spec, expected) => {
+    const world = new Cluster(false);
+    world.service("shop", { ingress: ["10.0.0.5"] });
+    await world.lan(RANGE);
+    world.dropPool("lan");
+    await world.wait(ms);
+    await drop(world, "shop");
+    await create(world, { shop: {} });
+    await world.lan(RANGE, spec);
+    expect(world.ip("shop")).toBe(expected);
+  },
+);
 
 test("malformed records are ignored", async () => {
   const world = new Cluster(false);

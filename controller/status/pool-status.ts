@@ -10,7 +10,7 @@ import { rememberedEntry, rememberedIn } from "../../lib/assignment/remembered-s
 import { VALID } from "../../lib/config/check-each.ts";
 import type { FieldError, Pool } from "../../lib/config/config.ts";
 import type { Condition, CustomResource } from "../../lib/kube/objects.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { includesAddress, type IpAddress } from "../../lib/net/ip-address.ts";
 import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 
 /** What the status of a pool is computed from. */
@@ -56,7 +56,7 @@ export function poolStatusPatch(
   const before: Condition[] = Array.isArray(current["conditions"]) ? current["conditions"] : [];
   const conditions = withCondition(before, conditionFor(object, view), now);
   const wallMs = Date.parse(now);
-  const remembered = rememberedOf(name, view.allocator, wallMs).map(rememberedEntry);
+  const remembered = rememberedOf(object, view.allocator, wallMs).map(rememberedEntry);
   const stored = rememberedIn([object], wallMs).map(rememberedEntry);
   // A record that has ended causes no write. The next write drops it.
   const hasAllRecords = textsOf(remembered).isSubsetOf(textsOf(stored));
@@ -68,10 +68,20 @@ export function poolStatusPatch(
   return { status: { ...numbers, conditions, rememberedAddresses } };
 }
 
-/** The current records of deleted Services, each with only its addresses of this pool. */
-function rememberedOf(pool: string, allocator: Allocator, wallMs: number): LeftAllocation[] {
-  const isInPool = (address: IpAddress): boolean =>
-    allocator.pools.rangeOf(address)?.pool.name === pool;
+/**
+ * The current records of deleted Services, each with only its addresses of this pool. An address
+ * that is in no pool, as after a typo, stays where it's stored.
+ */
+function rememberedOf(
+  pool: CustomResource,
+  allocator: Allocator,
+  wallMs: number,
+): LeftAllocation[] {
+  const stored = rememberedIn([pool], wallMs).flatMap(({ addresses }) => addresses);
+  const isInPool = (address: IpAddress): boolean => {
+    const name = allocator.pools.rangeOf(address)?.pool.name;
+    return name === undefined ? includesAddress(stored, address) : name === pool.metadata.name;
+  };
   return allocator.remembered
     .list()
     .map((record) => ({ ...record, addresses: record.addresses.filter(isInPool) }))

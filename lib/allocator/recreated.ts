@@ -33,7 +33,10 @@ export function preferRemembered(
     const narrowed = asRequested(request, wanted);
     const found = narrowed && new AddressSearch(state, narrowed).find();
     if (found === undefined || "reason" in found) continue;
-    if (isBetter(state, request, { found, usual })) return found;
+    if (!isBetter(state, request, { found, usual })) continue;
+    // The search lists `wanted` first. One address alone mustn't change the order of the families.
+    const isInOrder = wanted.length > 1 || wanted[0]?.family === usual.addresses[0]?.family;
+    return isInOrder ? found : { ...found, addresses: found.addresses.toReversed() };
   }
   return usual;
 }

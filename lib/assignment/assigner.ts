@@ -103,7 +103,7 @@ export class Assigner {
 
   /**
    * Remembers the addresses of a Service if this change deletes it, or gives it another type. Call
-   * it before the addresses are released.
+   * it before the addresses are released. A Service without any leaves those that it has lost.
    *
    * @param after Undefined if the Service is deleted.
    */
@@ -111,7 +111,7 @@ export class Assigner {
     if (after?.spec.type === "LoadBalancer") return;
     const { allocator } = this.#options;
     const service = keyOf(before);
-    const { addresses } = allocator.allocations.get(service) ?? {};
+    const { addresses } = allocator.allocations.get(service) ?? allocator.formerOf(service) ?? {};
     const parsed = this.#parse(before);
     if (addresses === undefined || !("request" in parsed)) return;
     const request = digestOf(parsed.request);
