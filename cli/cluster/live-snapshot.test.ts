@@ -98,6 +98,7 @@ test.each([
   ["are forbidden", 0, 403, true],
   ["hang", 1e9, undefined, false],
   ["time out in the API server", 3_000, 504, false],
+  ["are throttled, because hanging requests fill the queues", 0, 429, false],
 ])("if pings work, and reads %s, it stays connected or not", async (_, ms, code, isConnected) => {
   const client = new FakeKubeClient();
   const { live, clock } = await start(client);

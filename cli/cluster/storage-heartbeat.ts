@@ -2,7 +2,7 @@
  * Finds out whether the API server still answers requests. One whose etcd hangs answers pings, and
  * keeps its watches open, so that outdated objects would look current.
  */
-import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import { isThrottled, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { pods } from "../../lib/kube/objects.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 
@@ -83,7 +83,11 @@ export class StorageHeartbeat {
   }
 }
 
-/** A refusal says nothing against the watches, whose own errors count. */
+/**
+ * A refusal says nothing against the watches, whose own errors count. Throttling does: it's how an
+ * API server answers once hanging requests have filled its queues.
+ */
 function isRefusal(error: unknown): boolean {
+  if (isThrottled(error)) return false;
   return error instanceof KubeError && error.code >= 400 && error.code < 500;
 }
