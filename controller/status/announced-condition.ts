@@ -134,6 +134,8 @@ export function settleMs(
     if (reason === "SomeConnectionsFail" || extent === "uncertain") return TEST_MS;
     // Kubernetes needs a moment to add a new port to the EndpointSlices.
     if (reason === "NoTargetPort") return SETTLE_MS;
+    // The speakers need a moment to follow a pod to another node, and to report that.
+    if (reason === "NoPodOnLeader") return SETTLE_MS;
     // Speakers have already confirmed the failure, unless the only pod has refused a connection.
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
