@@ -3,6 +3,7 @@ import {
   bgpStatus,
   endpoints,
   l2Status,
+  node,
   resource,
   service,
   session,
@@ -63,8 +64,8 @@ function withDnsOn(...nodes: string[]): Partial<Snapshot> {
 const routedThrough = (...nodes: string[]): Partial<Snapshot> => ({
   ...BGP,
   bgpPeers: [resource("router", PEER)],
-  bgpSessions: nodes.map((node) => session(node, "Established")),
-  bgpStatuses: nodes.map((node) => bgpStatus("web", node, "router")),
+  bgpSessions: nodes.map((each) => session(each, "Established")),
+  bgpStatuses: nodes.map((each) => bgpStatus("web", each, "router")),
 });
 
 test.each<[Partial<Snapshot>, RegExp]>([
@@ -72,6 +73,8 @@ test.each<[Partial<Snapshot>, RegExp]>([
   [{ ...withDnsOn("node1"), ...routedThrough("node1", "node2") }, /arrives at node2, /],
   [withInterface("pods", "NoHost"), /only on pods \(10.244.1.1\/24\), but .* network of eth0/],
   [withInterface("eth0", "NoHost"), /got no ARP or NDP reply/],
+  // The test has got an ARP reply from that interface.
+  [withInterface("eth1", "Silence"), /got no answer from TCP port 80/],
   [
     { ...TWO, l2Advertisements: [resource("lan", { ipAddressPoolSelectors: TYPO })] },
     /ipAddressPoolSelectors of L2Advertisement "lan" match no pool/,
@@ -91,6 +94,25 @@ test.each<[Partial<Snapshot>, RegExp]>([
 ])("names one cause, also for the Service (%#)", (changes, cause) => {
   const text = expect.stringMatching(cause) as string;
   expect(textsOf(changes)).toEqual({ findings: [text], own: text });
+});
+
+test("a selector for later doesn't hide why the selected nodes can't announce", () => {
+  const excluded = { "node.kubernetes.io/exclude-from-external-load-balancers": "" };
+  const { own } = textsOf({
+    ...TWO,
+    nodes: ["node1", "node2", "node3"].map((name) => node(name, excluded)),
+    l2Advertisements: [resource("lan", {}), resource("later", { nodeSelectors: TYPO })],
+  });
+  expect(own).toMatch(/exclude-from-external-load-balancers.*"later" match no node/);
+});
+
+test("a pool selector for later doesn't hide a misspelled name", () => {
+  const l2Advertisements = [
+    resource("lan", { ipAddressPools: ["lna"] }),
+    resource("later", { ipAddressPoolSelectors: TYPO }),
+  ];
+  const { own } = textsOf({ ...TWO, l2Advertisements });
+  expect(own).toMatch(/no pool has the name "lna".*"later" match no pool/);
 });
 
 test.each([

@@ -18,10 +18,6 @@ export function advertisementAdvice(
 ): Pick<Explanation, "nextStep" | "command"> {
   const { namespace, config, bgp } = cluster.parts;
   const unmatched = selectingNoPool(cluster);
-  if (unmatched !== undefined) {
-    const { clause, nextStep, command } = unmatched;
-    return { nextStep: `Probably that's because ${clause}. ${nextStep}`, command };
-  }
   const unknownNames = config.l2Advertisements.flatMap(({ name, unknownPools = [] }) =>
     unknownPools.map((unknown) => `${quoteMistyped(unknown)} in L2Advertisement "${name}"`),
   );
@@ -30,7 +26,12 @@ export function advertisementAdvice(
     `in the namespace ${namespace}, or create one for it.`;
   if (unknownNames.length > 0) {
     const typo = `no pool has the name ${listOf(unknownNames)}`;
-    return { nextStep: `${add} Check whether it's misspelled, because ${typo}.` };
+    const also = unmatched === undefined ? "" : ` Also, ${unmatched.clause}.`;
+    return { nextStep: `${add} Check whether it's misspelled, because ${typo}.${also}` };
+  }
+  if (unmatched !== undefined) {
+    const { clause, nextStep, command } = unmatched;
+    return { nextStep: `Probably that's because ${clause}. ${nextStep}`, command };
   }
   const unless = "Skip this if another program, such as Calico, announces the pool.";
   // Another advertisement would bypass the user's choice of protocol, nodes, or interfaces.
