@@ -120,8 +120,13 @@ test.each([
 });
 
 test.each([
-  ["upgrade-and-uninstall.md", "Uninstall", "metallb.io/AddressAssigned example.org/Other"],
-  ["migrate-from-metallb.md", "Remove Herald's conditions", "example.org/Other"],
+  [
+    "docs/guides/upgrade-and-uninstall.md",
+    "Uninstall",
+    "metallb.io/AddressAssigned example.org/Other",
+  ],
+  ["charts/herald/README.md", "Uninstall", "metallb.io/AddressAssigned example.org/Other"],
+  ["docs/guides/migrate-from-metallb.md", "Remove Herald's conditions", "example.org/Other"],
 ])("%s leaves no Service that says Reachable", async (page, heading, left) => {
   const types = ["metallb.io/AddressAssigned", "metallb.io/Announced", "example.org/Other"];
   const lastTransitionTime = "2026-01-01T00:00:00Z";
@@ -135,7 +140,7 @@ test.each([
   const status = { conditions, loadBalancer: { ingress: [{ ip: "192.0.2.7" }] } };
   const spec = { type: "LoadBalancer", ports: [{ port: 80 }] };
   await create([{ apiVersion: "v1", kind: "Service", metadata: { name: "left" }, spec, status }]);
-  const guide = new PageCommands(shell, `docs/guides/${page}`);
+  const guide = new PageCommands(shell, page);
   onTestFinished(() => guide.close());
 
   await guide.run(heading, (step) =>
