@@ -66,6 +66,8 @@ describe("a BGP session", () => {
     ["another hold time", [peer({ holdTime: "9s" })], [0]],
     ["a second router", [peer({ peerAddress: "10.0.0.252" }, "second")], [0]],
     ["another ASN", [peer({ peerASN: 64_531 })], UNKNOWN],
+    ["any external ASN", [peer({ peerASN: null, dynamicASN: "external" })], [0]],
+    ["any internal ASN", [peer({ peerASN: null, dynamicASN: "internal" })], UNKNOWN],
     ["another own ASN", [peer({ myASN: 64_521 })], UNKNOWN],
     ["another address", [peer({ peerAddress: "10.0.0.245" })], UNKNOWN],
     ["another port", [peer({ peerPort: 197 })], UNKNOWN],

@@ -4,6 +4,7 @@
  * and that clients find an IP in any subnet.
  */
 
+import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { configText } from "../../../lib/config/config.ts";
 import type { SpeakerReports } from "../../../lib/diagnosis/cluster/speaker-reports.ts";
 import { type Service, splitKey } from "../../../lib/kube/objects.ts";
@@ -16,7 +17,7 @@ import { withoutAddresses } from "./cluster-outcome.ts";
 import type { Comparison } from "./compare-outcomes.ts";
 import type { Effect } from "./effect.ts";
 import { type KnownPods, targetOf } from "./known-pods.ts";
-import { termsOf } from "./known-sessions.ts";
+import { keepsTerms } from "./known-sessions.ts";
 
 /** The reason of an effect that the flag --accept-assumptions makes a warning. */
 export const ASSUMPTION = "Assumption";
@@ -126,7 +127,7 @@ class KnownPaths {
           .sessionsOf(node.name)
           .find((each) => each.bgpPeer === peer.name);
         if (session?.nextHops[family] !== undefined) return [];
-        if (this.#isUnreported(termsOf(peer))) return [];
+        if (this.#isUnreported(peer)) return [];
         names.add(peer.name);
       }
     }
@@ -134,9 +135,9 @@ class KnownPaths {
   }
 
   /** With MetalLB's CRDs, no session has a state, so each stored peer counts as accepted. */
-  #isUnreported(terms: string): boolean {
+  #isUnreported(peer: BgpPeer): boolean {
     const { sessions, bgp } = this.#now.view.cluster.parts;
-    return sessions.length === 0 && bgp.peers.values().some((each) => termsOf(each) === terms);
+    return sessions.length === 0 && bgp.peers.values().some((each) => keepsTerms(peer, each));
   }
 
   /** Whether the address is in a range of a pool that a router sends to the nodes today. */

@@ -8,10 +8,17 @@ import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { fieldsOf, sessionStatus } from "../../../lib/status/parse-statuses.ts";
 
 /**
- * The settings of a peer that have to fit the router's, as text. A router that has accepted one
- * session accepts another with the same text from the same node. It can contain the password.
+ * Whether the settings that have to fit the router's are those of the former peer. A router that
+ * has accepted one session then accepts the other from the same node.
  */
-export function termsOf(peer: BgpPeer): string {
+export function keepsTerms(peer: BgpPeer, former: BgpPeer): boolean {
+  const { myAsn, localAsn = myAsn, peerAsn } = former;
+  const relation = peerAsn === localAsn ? "internal" : "external";
+  const allowsFormerAsn = typeof peerAsn === "number" && peer.peerAsn === relation;
+  return termsOf(allowsFormerAsn ? { ...peer, peerAsn } : peer) === termsOf(former);
+}
+
+function termsOf(peer: BgpPeer): string {
   const { myAsn, localAsn = myAsn, peerAsn, endpoint, port, sourceAddress, password } = peer;
   const key = password?.kind === "secret" ? { secret: password.name } : password;
   const { vrf, ebgpMultiHop } = peer;
@@ -31,7 +38,7 @@ export function knownSessions(
   const sessions = Map.groupBy(bgpSessions, (each) => sessionStatus(each).bgpPeer);
   const stored = bgpPeers.flatMap(parse);
   return changed.flatMap(parse).flatMap((peer) => {
-    const alike = stored.filter((each) => termsOf(each) === termsOf(peer));
+    const alike = stored.filter((each) => keepsTerms(peer, each));
     const own = alike.filter(({ name }) => name === peer.name);
     const isSame = (each: BgpPeer): boolean => isSameConfig(withoutNodes(each), withoutNodes(peer));
     // The peer's own sessions come first, because the first one of a node counts.
