@@ -1,6 +1,6 @@
 /** Finds out whether a user's files belong to the owner of a Service that they seem to rename. */
 
-import { isForbidden, isNotFound } from "../../lib/kube/client.ts";
+import { isNotFound } from "../../lib/kube/client.ts";
 import {
   configMaps,
   daemonSets,
@@ -28,7 +28,9 @@ const COMPANIONS: readonly ResourceType<KubeObject>[] = [
 
 /**
  * The Services that the files rename. Flux and Argo CD mark an object only when they apply it, so
- * this may read the other objects of the files in such a Service's namespace, if the user may.
+ * this may read the other objects of the files in such a Service's namespace.
+ *
+ * @throws KubeError if the answer depends on an object that can't be read
  */
 export async function readRenames(
   { client, view: { snapshot }, namespace: fallback }: Cluster,
@@ -49,13 +51,12 @@ export async function readRenames(
     const isWanted = type !== undefined && name !== "" && open.has(namespace);
     return isWanted ? client.get(type, { name, namespace }) : [];
   });
-  const stored = await Promise.all(
-    [...ofNamespaces, ...ofOthers].map((read) => read.catch(nothingIfUnreadable)),
-  );
-  return ownedRenames(possible, [...atHand, ...stored.flat()]);
-}
-
-function nothingIfUnreadable(error: unknown): [] {
-  if (isForbidden(error) || isNotFound(error)) return [];
-  throw error;
+  const reads = await Promise.allSettled([...ofNamespaces, ...ofOthers]);
+  const stored = reads.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
+  const renames = ownedRenames(possible, [...atHand, ...stored]);
+  const failed = reads
+    .filter((each) => each.status === "rejected")
+    .find(({ reason }) => !isNotFound(reason));
+  if (failed !== undefined && renames.length < possible.length) throw failed.reason;
+  return renames;
 }

@@ -1,8 +1,9 @@
 import { dump } from "js-yaml";
 import { describe, expect, test } from "vitest";
 import { LAST_APPLIED_SPEC } from "../../lib/config/annotations.ts";
-import { pod, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { pod, resource, service, session } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { deployments, type KubeObject, type Service } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
@@ -76,6 +77,7 @@ describe("a value that isn't known", () => {
   test.each<[string, object[], unknown[]]>([
     ["a range", [pool("pool", "${LB_RANGE}")], unknown("pool")],
     ["an encrypted range", [pool("pool", ENCRYPTED)], unknown("pool")],
+    ["a variable without braces", [pool("pool", "$LB_RANGE")], unknown("pool")],
     ["a template", [pool("pool", "{{ .Values.range }}")], unknown("pool")],
     ["a requested IP", [manifest("web", { [IPS]: "${IP:=10.0.0.1}" })], unknown("web")],
     ["a port", [manifest("web", {}, { ports: [{ port: "${PORT}" }] })], unknown("web")],
@@ -217,6 +219,8 @@ describe("Herald's release", () => {
       flux({ values: { herald: values } }, undefined, "network"),
     valuesObject: (valuesObject) => argo({ valuesObject }),
     "values as text": (values) => argo({ values: dump(values) }),
+    "values as text, and an empty valuesObject": (values) =>
+      argo({ values: dump(values), valuesObject: null }),
     parameters: ({ layer2Addresses: [first], loadBalancerClass }) =>
       argo({
         parameters: [
@@ -277,6 +281,42 @@ describe("Herald's release", () => {
     expect(await judge("delete -f file", others, cluster)).toEqual([0]);
   });
 
+  test.each([
+    argo({ values: ENCRYPTED }),
+    argo({ values: "layer2Addresses: [${LB_RANGE}]" }),
+    flux({ values: "${VALUES}" }),
+  ])("has unknown values if a placeholder hides them all", async (object) => {
+    expect(await judge("apply -f file", [object], cluster)).toEqual([2, "unknown lb UnknownValue"]);
+  });
+
+  test("is told from the release of another cluster by its name, or not at all", async () => {
+    const here = argo({ valuesObject: { layer2Addresses: VALUE } });
+    const values = { layer2Addresses: ["10.0.1.0/24"] };
+    const staging = (releaseName: string): object =>
+      flux({ values, releaseName }, { name: "staging", ...OWN });
+    expect(await judge("apply -f file", [here, staging("staging")], cluster)).toEqual([0]);
+    expect(await judge("apply -f file", [staging("lb"), here], cluster)).toEqual([
+      2,
+      "unknown lb UnknownValue",
+    ]);
+  });
+
+  test("is its rendered controller, also beside the Application that syncs it", async () => {
+    const spec = { containers: [{ args: ["--layer2-addresses=10.0.1.0/24"] }] };
+    const template = { ...pod("controller", ""), spec };
+    const objects = [
+      other("apps/v1", "Deployment", { name: "controller", ...OWN }, { template }),
+      other("argoproj.io/v1alpha1", "Application", { name: "lb" }, { source: { path: "out" } }),
+    ];
+    expect(await judge("apply -f file", objects, cluster)).toEqual([1, "error db ChangesAddress"]);
+  });
+
+  test("is found by the name of a HelmRelease with a targetNamespace", async () => {
+    const labels = { "app.kubernetes.io/instance": "metallb-system-metallb" };
+    const pods = [marked(pod("controller", "node1"), { labels })];
+    expect(await run("delete hr/metallb", [], { ...cluster, pods })).toMatchObject({ code: 1 });
+  });
+
   test("loses its class only if no other source can have the value", async () => {
     const withClass = {
       ...cluster,
@@ -290,6 +330,9 @@ describe("Herald's release", () => {
     };
     const valuesFrom = [{ kind: "ConfigMap", name: "values" }];
     expect(await judge("apply -f file", [flux({ valuesFrom })], withClass)).toEqual([0]);
+    const source = { chart: "herald", plugin: { name: "vault" } };
+    const withPlugin = other("argoproj.io/v1alpha1", "Application", { name: "lb" }, { source });
+    expect(await judge("apply -f file", [withPlugin], withClass)).toEqual([0]);
     expect(await judge("apply -f file", [flux({})], withClass)).toEqual([
       1,
       "error db OtherLoadBalancerClass",
@@ -374,6 +417,44 @@ describe("--prune and a renamed Service", () => {
         await judge("apply -f file --prune", [POOL, FOR_ALL_POOLS, ...objects], cluster),
       ).toEqual(expected);
     });
+  });
+
+  test("is harm if the IP then depends on a session that is down", async () => {
+    const cluster = {
+      services: [marked(stored("web", "10.0.0.1"), FLUX)],
+      l2Advertisements: [],
+      bgpAdvertisements: [marked(resource("bgp", {}), FLUX)],
+      bgpPeers: [resource("router", PEER)],
+      bgpSessions: [session("node1", "Connect"), session("node2", "Established")],
+    };
+    const rest = [POOL, own("BGPAdvertisement", "bgp", {}), own("BGPPeer", "router", PEER)];
+    const apply = (spec: object): Promise<unknown[]> =>
+      judge("apply -f file --prune", [...rest, site(REQUEST, spec)], cluster);
+    expect(await apply({})).toEqual(KEPT);
+    expect(await apply({ externalTrafficPolicy: "Local" })).toEqual([
+      1,
+      "error site NotAnnounced",
+      ...KEPT.slice(1),
+    ]);
+  });
+
+  test.each([
+    [FLUX, 2],
+    [{}, 0],
+  ])("can't tell if it may not read what shows the owner", async (marks, code) => {
+    const client = new FakeKubeClient();
+    client.get = () =>
+      Promise.reject(new KubeError({ code: 403, reason: "Forbidden", message: "can't get it" }));
+    const objects = [
+      POOL,
+      FOR_ALL_POOLS,
+      site({}),
+      other("apps/v1", "Deployment", { name: "web" }),
+    ];
+    const files = { file: objects.map((each) => dump(each)).join("---\n") };
+    const cluster = { ...CLUSTER, services: [marked(stored("web", "10.0.0.1"), marks)] };
+    const result = await herald("simulate apply -f file --prune", cluster, { client, files });
+    expect(result).toMatchObject({ code });
   });
 
   test("needs an object of the same owner, which can be a Deployment", async () => {

@@ -132,9 +132,15 @@ function parseReference(argument: string, namespaces: Namespaces): FileManifest 
     isNamed(group, kind.toLowerCase(), `${kind.toLowerCase()}s`, short, `${short}s`),
   );
   if (other !== undefined) {
-    // Only the name shows which release is meant.
-    const spec = { chart: { spec: { chart: name } }, source: { chart: name } };
-    return otherObject(other.group, other.kind, { metadata: { name }, spec });
+    // Only the name shows which release is meant. Flux puts a targetNamespace before it.
+    const releases = [name, `${namespaces.ofHerald}-${name}`].map((each) => ({
+      name: each,
+      namespace: undefined,
+      chart: name,
+      values: {},
+      hasAllValues: false,
+    }));
+    return { group: other.group, kind: other.kind, metadata: { name }, releases };
   }
   if (list === undefined) {
     const kinds = [...CHANGEABLE_LISTS.map(typeOfList), ...OTHER_KINDS].map(({ kind }) =>

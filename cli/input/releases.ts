@@ -32,7 +32,7 @@ function ofFlux(metadata: Json, spec: Json): Release[] {
       name: textOf(releaseName) || prefix + textOf(metadata["name"]),
       namespace: textOf(targetNamespace ?? metadata["namespace"]) || undefined,
       chart: lastPartOf(chart ?? fieldsOf(chartRef)["name"]),
-      values: fieldsOf(values),
+      values: typeof values === "string" ? values : fieldsOf(values),
       hasAllValues:
         !isCopy && typeof values !== "string" && areEmpty(valuesFrom, valuesFiles, postRenderers),
     },
@@ -41,25 +41,25 @@ function ofFlux(metadata: Json, spec: Json): Release[] {
 
 function ofArgoCd(metadata: Json, { source, sources, destination }: Json): Release[] {
   const all = [sources ?? source].flat().map(fieldsOf);
-  return all.map(({ chart, path, repoURL, helm }) => {
+  return all.map(({ chart, path, repoURL, helm, plugin }) => {
     const { releaseName, values, valuesObject, parameters, valueFiles, fileParameters } =
       fieldsOf(helm);
     const set = [parameters ?? []].flat().map(fieldsOf);
     const isOci = textOf(repoURL).startsWith("oci://");
     // Argo CD ignores `values` if there is a `valuesObject`.
-    const inline = valuesObject === undefined ? valuesIn(values) : fieldsOf(valuesObject);
+    const inline = valuesObject ? fieldsOf(valuesObject) : valuesIn(values);
     return {
       name: textOf(releaseName ?? metadata["name"]),
       namespace: textOf(fieldsOf(destination)["namespace"]) || undefined,
       chart: lastPartOf(chart ?? (isOci ? repoURL : path)),
       values: withParameters(
-        inline ?? {},
+        inline,
         set.map(({ name, value }) => [textOf(name), value]),
       ),
       hasAllValues:
         (chart !== undefined || isOci) &&
-        inline !== undefined &&
-        areEmpty(valueFiles, fileParameters),
+        typeof inline !== "string" &&
+        areEmpty(valueFiles, fileParameters, plugin),
     };
   });
 }
@@ -71,7 +71,7 @@ function ofK3s(metadata: Json, spec: Json): Release[] {
       name: textOf(metadata["name"]),
       namespace: textOf(targetNamespace ?? metadata["namespace"]) || undefined,
       chart: lastPartOf(chart),
-      values: withParameters(valuesIn(valuesContent) ?? {}, Object.entries(fieldsOf(set))),
+      values: withParameters(valuesIn(valuesContent), Object.entries(fieldsOf(set))),
       // A HelmChartConfig can add values.
       hasAllValues: false,
     },
@@ -109,19 +109,23 @@ function ofWorkload(metadata: Json, spec: Json): Release[] {
   ];
 }
 
-/** The values in a text of YAML. Undefined if it's invalid, or only a placeholder. */
-function valuesIn(text: unknown): Json | undefined {
+/** The values in a text of YAML. The text itself if it's invalid, or only a placeholder. */
+function valuesIn(text: unknown): Release["values"] {
   try {
     const values = yamlDocumentsOf(textOf(text))[0]?.value;
-    return typeof values === "string" ? undefined : fieldsOf(values);
+    return typeof values === "string" ? values : fieldsOf(values);
   } catch (error) {
-    if (error instanceof YamlError) return undefined;
+    if (error instanceof YamlError) return textOf(text);
     throw error;
   }
 }
 
 /** The values with those of Helm's --set on top, such as `list[0]=a` or `list={a,b}`. */
-function withParameters(values: Json, parameters: readonly (readonly [string, unknown])[]): Json {
+function withParameters(
+  values: Release["values"],
+  parameters: readonly (readonly [string, unknown])[],
+): Release["values"] {
+  if (typeof values === "string") return values;
   const result = new Map(Object.entries(values));
   for (const [path, value] of parameters) {
     const [, key = "", index, rest] = /^([^.[]*)(?:\[(\d{1,3})\]|\.(.*))?/.exec(path) ?? [];

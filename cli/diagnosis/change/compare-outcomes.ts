@@ -140,8 +140,9 @@ function releaseEffect(
 /** The effect on a Service with an IP that isn't served after the change. */
 function trafficEffect(
   service: AssignedService,
-  { before, after }: Comparison,
+  comparison: Comparison,
 ): ServiceEffect | undefined {
+  const { before, after } = comparison;
   const key = keyOf(service.object);
   const loss =
     lossOf(key, before.serving, after.serving) ??
@@ -156,16 +157,17 @@ function trafficEffect(
       nextStep,
     };
   }
-  return unannouncedEffect(service, { before, after });
+  return unannouncedEffect(service, comparison);
 }
 
 /**
  * The effect on an IP that isn't announced, and that replaces none that was. It's an error if
- * `doctor` would have a new one, by its reason, that follows from the objects.
+ * `doctor` would have a new one, by its reason, that follows from the objects, or if the IP is
+ * served now under the Service's former name.
  */
 function unannouncedEffect(
   service: AssignedService,
-  { before, after }: Pick<Comparison, "before" | "after">,
+  { before, after, renamed }: Comparison,
 ): ServiceEffect | undefined {
   const key = keyOf(service.object);
   const { unserved } = after.serving.of(key);
@@ -178,7 +180,11 @@ function unannouncedEffect(
     .unserved.some((each) => before.serving.failureOf(key, each)?.reason === failure.reason);
   // A cluster without speakers only assigns IPs.
   const hasSpeakers = after.serving.view.cluster.parts.speakers.all.size > 0;
-  const isError = hasSpeakers && !isOld && !SAID_BY_REPORTS.has(failure.reason);
+  const wasServed = renamed.keys().some((former) => {
+    const { layer2, bgp } = before.serving.of(former);
+    return [...layer2, ...bgp].some((each) => each === gained && !service.chosen.includes(each));
+  });
+  const isError = wasServed || (hasSpeakers && !isOld && !SAID_BY_REPORTS.has(failure.reason));
   if (gained === undefined && !isError) return undefined;
   const { message, nextStep } = withoutGuesses(failure, service);
   const what =

@@ -32,8 +32,11 @@ export interface Release {
   readonly namespace: string | undefined;
   /** The last part of the chart's name. */
   readonly chart: string;
-  /** The values in the file. Those of a rendered controller are read from its flags. */
-  readonly values: Readonly<Record<string, unknown>>;
+  /**
+   * The values in the file, or their text if it isn't a map. Those of a rendered controller are
+   * read from its flags.
+   */
+  readonly values: Readonly<Record<string, unknown>> | string;
   /** Whether there is no other source of values, so that an absent one has its default. */
   readonly hasAllValues: boolean;
 }

@@ -5,6 +5,7 @@ import { SNAPSHOT_SOURCES, type Snapshot } from "../../../lib/diagnosis/cluster/
 import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
+import { listOf } from "../../../lib/wording.ts";
 import type { Effect } from "../change/effect.ts";
 import type { Manifest } from "../change/manifest.ts";
 import type { OtherObject, Release } from "./files.ts";
@@ -16,6 +17,7 @@ export const INSTANCE_LABEL = "app.kubernetes.io/instance";
 
 /** The names of Herald's chart. The second upgrades a release of MetalLB. */
 const CHARTS = ["herald", "metallb"];
+const VALUES = ["layer2Addresses", "loadBalancerClass"];
 
 /** What the values of Herald's release change. */
 export interface ReleaseChange {
@@ -26,24 +28,32 @@ export interface ReleaseChange {
   readonly unknown: readonly UnknownObject[];
 }
 
+/** An object that declares Herald's release, and the values that count. */
+interface OwnRelease {
+  readonly object: OtherObject;
+  readonly values: Readonly<Record<string, unknown>>;
+}
+
 /** Reads the values `layer2Addresses` and `loadBalancerClass` of Herald's release in the files. */
 export function releaseChangeOf(others: readonly OtherObject[], snapshot: Snapshot): ReleaseChange {
-  const own = others.flatMap((object) =>
-    object.releases
-      .filter((release) => isOwn(release, snapshot))
-      .map((release) => ({ object, values: valuesOf(release) })),
-  );
-  const unknown = own.flatMap(({ object, values }): UnknownObject | [] => {
-    const found = placeholdersIn(values);
-    if (found.length === 0) return [];
+  const own = ownReleasesIn(others, snapshot);
+  const unknownOf = (effect: Effect): UnknownObject => {
     const stored = storedIn(snapshot.pools) === undefined ? [] : [LAYER2_ADDRESSES_NAME];
-    return { list: "pools", stored, effect: unknownValueEffect(subjectOf(object), found) };
+    return { list: "pools", stored, effect };
+  };
+  const rivalry = rivalryEffect(own);
+  if (rivalry !== undefined) {
+    return { applied: [], loadBalancerClass: undefined, unknown: [unknownOf(rivalry)] };
+  }
+  const unknown = own.flatMap(({ object, values }) => {
+    const found = placeholdersIn(values);
+    return found.length === 0 ? [] : unknownOf(unknownValueEffect(subjectOf(object), found));
   });
-  const last = (name: "layer2Addresses" | "loadBalancerClass"): unknown =>
+  const [addresses, loadBalancerClass] = VALUES.map((name) =>
     own
       .map(({ values }) => values[name])
-      .findLast((value) => value !== undefined && placeholdersIn(value).length === 0);
-  const [addresses, loadBalancerClass] = [last("layer2Addresses"), last("loadBalancerClass")];
+      .find((value) => value !== undefined && placeholdersIn(value).length === 0),
+  );
   return {
     // Without the value, the controller leaves the objects as they are.
     applied: [addresses ?? []].flat().length === 0 ? [] : objectsFor(addresses, snapshot),
@@ -76,14 +86,45 @@ export function removalEffect(object: OtherObject, snapshot: Snapshot): Effect |
   };
 }
 
+/** The files can also install Herald in other clusters, so a release with the pods' name wins. */
+function ownReleasesIn(others: readonly OtherObject[], snapshot: Snapshot): OwnRelease[] {
+  const all = others.flatMap((object) =>
+    object.releases.filter((each) => isOwn(each, snapshot)).map((release) => ({ object, release })),
+  );
+  const instances = instancesOf(snapshot);
+  const isOfPods = ({ name }: Release): boolean => instances.some((each) => each === name);
+  const hasNamed = all.some(({ release }) => isOfPods(release));
+  return all
+    .filter(({ release }) => !hasNamed || release.name === undefined || isOfPods(release))
+    .map(({ object, release }) => ({ object, values: valuesOf(release) }));
+}
+
+/** The effect if the releases disagree about a value. */
+function rivalryEffect(own: readonly OwnRelease[]): Effect | undefined {
+  const disputed = VALUES.filter(
+    (name) => new Set(own.flatMap(({ values }) => JSON.stringify(values[name]) ?? [])).size > 1,
+  );
+  const last = own.at(-1);
+  if (last === undefined || disputed.length === 0) return undefined;
+  return {
+    severity: "unknown",
+    subject: subjectOf(last.object),
+    reason: "UnknownValue",
+    message: `The files have several releases of Herald, which differ in ${listOf(disputed)}.`,
+    nextStep: "Pass only the files of this cluster.",
+  };
+}
+
+function instancesOf({ pods }: Snapshot): string[] {
+  return heraldPodsOf(pods).flatMap(({ metadata }) => metadata.labels?.[INSTANCE_LABEL] ?? []);
+}
+
 /**
  * Whether this is the installation that the snapshot shows, and not another chart with similar
  * values, or Herald in another namespace. If the pods name no release, only the chart can tell.
  */
 function isOwn({ name, namespace, chart }: Release, snapshot: Snapshot): boolean {
-  const instances = heraldPodsOf(snapshot.pods).flatMap(
-    ({ metadata }) => metadata.labels?.[INSTANCE_LABEL] ?? [],
-  );
+  const instances = instancesOf(snapshot);
   const isElsewhere =
     namespace !== undefined && namespace !== snapshot.namespace && !isPlaceholder(namespace);
   if (isElsewhere && (instances.length > 0 || name === undefined)) return false;
@@ -92,6 +133,7 @@ function isOwn({ name, namespace, chart }: Release, snapshot: Snapshot): boolean
 
 /** The two values. A chart that has Herald's as a dependency has them under that one's name. */
 function valuesOf({ chart, values, hasAllValues }: Release): Readonly<Record<string, unknown>> {
+  if (typeof values === "string") return { values };
   const nested = CHARTS.map((name) => values[name]).find((each) => each !== undefined);
   const { layer2Addresses, loadBalancerClass } = fieldsOf(nested ?? values);
   const hasDefaults = hasAllValues && nested === undefined && CHARTS.includes(chart);

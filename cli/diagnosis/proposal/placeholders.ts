@@ -3,8 +3,9 @@
 import { listOf } from "../../../lib/wording.ts";
 import type { Effect } from "../change/effect.ts";
 
-/** The variables of Flux, kustomize, and Helm, and those of Argo CD's plugin for vaults. */
-const VARIABLE = /(?<!\$)\$\{[^${}]+\}|\$\([\w.-]+\)|\{\{[^{}]+\}\}|<path:[^<>]+>/;
+/** The variables of Flux, envsubst, kustomize, Helm, and Argo CD's plugin for vaults. */
+const VARIABLE =
+  /(?<!\$)\$\{[^${}]+\}|^\$[A-Z][A-Z\d_]+\b|\$\([\w.-]+\)|\{\{[^{}]+\}\}|<path:[^<>]+>/;
 
 /** A value that isn't known. */
 export interface Placeholder {

@@ -42,6 +42,7 @@ export function possibleRenames(snapshot: Snapshot, files: SortedManifests): Ren
   const named = keysNamed("services", files);
   return snapshot.services
     .filter((each) => each.spec.type === "LoadBalancer" && !named.has(keyOf(each)))
+    .filter((each) => ownersOf(each).length > 0)
     .flatMap((former) => {
       const successors = bySelection.get(selectionOf(former))?.map(keyOf);
       return successors === undefined ? [] : { former, successors };
