@@ -1,6 +1,7 @@
 /** Reads YAML as kubectl does. */
 
 import {
+  binaryTag,
   boolYaml11Tag,
   constructFromEvents,
   CORE_SCHEMA,
@@ -20,6 +21,8 @@ import { fieldsOf } from "../../lib/status/parse-statuses.ts";
 export const MAX_ALIASED_VALUES = 100_000;
 /** A long text counts as one more value for each of these many characters. */
 const CHARACTERS_PER_VALUE = 100;
+/** How many closing brackets of one file may lack indentation. Each costs another parse. */
+const MAX_REPAIRS = 100;
 
 /** Kubernetes has no numbers in base 60, so a BGP community such as 65000:10 is a string. */
 const intTag: typeof intYaml11Tag = {
@@ -28,7 +31,7 @@ const intTag: typeof intYaml11Tag = {
     source.includes(":") ? NOT_RESOLVED : intYaml11Tag.resolve(source, ...rest),
 };
 /** Kubernetes reads YAML 1.1, in which `no` is false, but leaves dates as they are. */
-const SCHEMA = CORE_SCHEMA.withTags(boolYaml11Tag, intTag, mergeTag);
+const SCHEMA = CORE_SCHEMA.withTags(binaryTag, boolYaml11Tag, intTag, mergeTag);
 
 /** A text that can't be read. The message says why, and repeats nothing of the text. */
 export class YamlError extends Error {
@@ -56,14 +59,14 @@ export interface YamlDocument {
  *
  * @throws YamlError
  */
-export function yamlDocumentsOf(source: string): YamlDocument[] {
-  const events = translated(() => parseEvents(source, {}));
+export function yamlDocumentsOf(text: string): YamlDocument[] {
+  const { source, events } = translated(() => parsed(text));
   const starts = events.flatMap(({ type }, at) => (type === EVENT_ID.DOCUMENT ? at : []));
   let budget = events.length + source.length / CHARACTERS_PER_VALUE + MAX_ALIASED_VALUES;
   return starts.flatMap((first, index) => {
     const own = events.slice(first, starts[index + 1]);
     const construct = (json: boolean): unknown =>
-      translated(() => constructFromEvents(own, { source, schema: SCHEMA, json }))[0];
+      translated(() => constructFromEvents(own, { source, schema: SCHEMA, json }), line)[0];
     const line = (): number => {
       const { start, valueStart } = fieldsOf(own[1]);
       return source.slice(0, Number(start ?? valueStart ?? 0)).split("\n").length;
@@ -81,6 +84,21 @@ export function yamlDocumentsOf(source: string): YamlDocument[] {
   });
 }
 
+/** kubectl accepts a closing bracket right below its key, which YAML 1.2 wants indented. */
+function parsed(
+  source: string,
+  repairs = 0,
+): { source: string; events: ReturnType<typeof parseEvents> } {
+  try {
+    return { source, events: parseEvents(source, {}) };
+  } catch (error) {
+    const isShallow = error instanceof YAMLException && error.reason === "deficient indentation";
+    const at = isShallow ? (error.mark?.position ?? -1) : -1;
+    if (!["]", "}"].includes(source.charAt(at)) || repairs === MAX_REPAIRS) throw error;
+    return parsed(`${source.slice(0, at)}  ${source.slice(at)}`, repairs + 1);
+  }
+}
+
 /** The number of values if all aliases were copies. Infinity for a cycle. */
 function sizeOf(value: unknown, sizes: Map<object, number>): number {
   if (typeof value === "string") return 1 + value.length / CHARACTERS_PER_VALUE;
@@ -96,11 +114,16 @@ function sizeOf(value: unknown, sizes: Map<object, number>): number {
   return size;
 }
 
-function translated<T>(read: () => T): T {
+/** @param start the line of the document, for an error whose own line isn't known */
+function translated<T>(read: () => T, start = (): number => 1): T {
   try {
     return read();
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
+    if (error.reason.includes("complex keys")) {
+      const why = "in the document that starts there, a key is no text. If it has a template";
+      throw new YamlError(`${why} such as {{ .Values.name }}, render it first`, start());
+    }
     // The parser's reason can repeat an alias or a tag, which can be an unquoted password.
     const reason = /\b(alias|tag)\b/.test(error.reason)
       ? "an alias or a tag can't be resolved. If a value starts with * or !, put it in quotes"
