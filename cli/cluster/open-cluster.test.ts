@@ -4,7 +4,7 @@ import { runCommand } from "../application.ts";
 import { herald } from "../command-fake.ts";
 
 test.each(["services", "doctor", "status -l a=b"])(
-  "%s --watch warns while a login waits for more than 10 s",
+  "%s --watch warns while a login waits for more than 8 s",
   async (command) => {
     const client = new FakeKubeClient();
     const [list, probe] = [client.list.bind(client), client.probe.bind(client)];
@@ -35,8 +35,8 @@ test.each(["services", "doctor", "status -l a=b"])(
         if (second === 27) end.resolve();
       },
     });
-    expect(saidBySecond.get(18)).toBe("");
-    expect(saidBySecond.get(22)).toMatch(/a login is waiting for you, .*stale\.\n$/s);
+    expect(saidBySecond.get(17)).toBe("");
+    expect(saidBySecond.get(19)).toMatch(/a login is waiting for you, .*stale\.\n$/s);
     expect(saidBySecond.get(27)).toMatch(/stale\.\nThe API server answers again\.\n$/);
   },
 );
