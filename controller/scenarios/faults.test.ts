@@ -149,8 +149,8 @@ describe("configuration", () => {
     expect(world.get("a").metadata.annotations?.[ANNOTATION]).toBe("new");
     expect(world.events("c")).toContain(
       "ClearAssignment: Removed 10.0.0.3 from this Service. " +
-        "10.0.0.3 isn't in any IPAddressPool. Request a different address, or add this one to a " +
-        "pool. The condition metallb.io/AddressAssigned shows what the Service has now.",
+        "10.0.0.3 isn't in any IPAddressPool. Add it to a pool, or request a different " +
+        "address. The condition metallb.io/AddressAssigned shows what the Service has now.",
     );
     const types = world.client
       .peekAll<CoreEvent>(events)

@@ -36,8 +36,8 @@ test("explains the loss of a .0 address, and blames only the relevant pool", asy
       'Pool "p" doesn\'t assign 10.0.0.0, because its avoidBuggyIPs is true. Request a different ' +
       "address, or set avoidBuggyIPs to false. If this lasts, the Service loses the address " +
       "after a grace period of 30 seconds to 10 minutes.",
-    "192.0.2.1 isn't in any IPAddressPool. Request a different address, " +
-      'add this one to a pool, or correct pool "wrong", which has an error.',
+    "192.0.2.1 isn't in any IPAddressPool. " +
+      'Correct pool "wrong", which has an error, or request a different address.',
   ]);
 });
 

@@ -72,11 +72,11 @@ export function refuseOutsidePools(
   const invalid = pools.find(({ hasError }) => hasError);
   const correction =
     invalid === undefined
-      ? "or add this one to a pool"
-      : `add this one to a pool, or correct pool "${invalid.name}", which has an error`;
+      ? "Add it to a pool"
+      : `Correct pool "${invalid.name}", which has an error`;
   return refuse(
     "AddressNotInPool",
-    `${text} isn't in any IPAddressPool. Request a different address, ${correction}.`,
+    `${text} isn't in any IPAddressPool. ${correction}, or request a different address.`,
   );
 }
 
