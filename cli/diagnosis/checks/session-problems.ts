@@ -51,7 +51,7 @@ export function backupRouteProblems({ snapshot, cluster, downNodes }: ClusterVie
 
 /** Returns one problem for each router with which a BGP session is down or has an error. */
 export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterView): Problem[] {
-  // A session's state is unknown if its node is down, which another check reports.
+  // A session's state is unknown if its speaker is away, which another check reports.
   const known = cluster.parts.sessions.filter(({ state }) => state !== "Unknown");
   // While any session works, a broken one is only a warning. If a Service fails because of it, that
   // Service gets an error of its own.

@@ -12,6 +12,7 @@ import {
 import type { Environment } from "../../../lib/diagnosis/cluster/environment.ts";
 import {
   isDown,
+  hasStaleBgpStatuses,
   isAnnouncedPerController,
   keepsVips,
   mayBeProxied,
@@ -154,11 +155,12 @@ export function viewOf(
     nodes.map(({ labels }) => labels),
     previous?.cluster.parts.bgp,
   );
-  const sessions = snapshot.bgpSessions
-    .map(sessionStatus)
-    .map((session) =>
-      isDown(session.node, { speakers, notReady }) ? { ...session, ...UNKNOWN_SESSION } : session,
-    );
+  const reported = snapshot.bgpSessions.map(sessionStatus);
+  const sessions = reported.map((session) =>
+    hasStaleBgpStatuses(session.node, { speakers, notReady, sessions: reported })
+      ? { ...session, ...UNKNOWN_SESSION }
+      : session,
+  );
   const leaders = leaderStatusesOf(snapshot, { speakers, notReady, sessions });
   const cluster = new ClusterInfo({
     namespace: snapshot.namespace,
@@ -257,7 +259,7 @@ function entriesOf(
   const routes = Map.groupBy(
     snapshot.bgpStatuses
       .map(routeStatus)
-      .filter(({ node, peers }) => peers.length > 0 && !isDown(node, cluster.parts)),
+      .filter(({ node, peers }) => peers.length > 0 && !hasStaleBgpStatuses(node, cluster.parts)),
     ({ service }) => service,
   );
   const { loadBalancerClass } = cluster.parts.speakers.settings;

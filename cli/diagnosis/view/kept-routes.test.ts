@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import {
+  bgpStatus,
   endpoints,
   pod,
   resource,
@@ -46,4 +47,27 @@ test.each([
     (text = "") => /for up to [^.]*/.exec(text)?.[0],
   );
   expect([services[0]?.state, ...times]).toEqual([state, time, time]);
+});
+
+test("the statuses of a speaker that keeps crashing announce nothing", () => {
+  const conditions = [{ type: "Ready", status: "False" }];
+  const crashing = { ...pod("speaker", "node1"), status: { phase: "Running", conditions } };
+  const { services, sessions } = explainCluster(
+    snapshotWith({
+      services: [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })],
+      endpointSlices: [endpoints("web", "node1")],
+      pods: [pod("controller", "node2"), crashing, pod("speaker", "node2")],
+      l2Advertisements: [],
+      l2Statuses: [],
+      bgpAdvertisements: [resource("all", {})],
+      bgpPeers: [resource("router", { myASN: 64_512, peerASN: 64_513, peerAddress: "10.0.0.254" })],
+      bgpSessions: ["node1", "node2"].map((node) => session(node, "Established", "", HELPS)),
+      bgpStatuses: [bgpStatus("web", "node1", "router")],
+    }),
+  );
+  expect(services[0]).toMatchObject({
+    state: "unreachable",
+    summary: expect.stringContaining("no speaker is ready there"),
+  });
+  expect(sessions.map(({ state }) => state)).toEqual(["Unknown", "Established"]);
 });

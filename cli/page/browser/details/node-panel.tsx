@@ -115,7 +115,7 @@ function Session({ session, other }: SessionProps): JSX.Element {
     <li>
       <Link {...other} />
       <span class={`state ${isUp ? "good" : "error"}`}>
-        {state === "Unknown" ? "Node is down" : state}
+        {state === "Unknown" ? "No speaker" : state}
       </span>
       {isUp && (
         <p class="muted">
