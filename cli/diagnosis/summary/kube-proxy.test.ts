@@ -8,7 +8,7 @@ import {
 } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { planMove } from "../serving/planned-move.ts";
 import { viewOf } from "../view/cluster-view.ts";
-import { problemsOf, webWith } from "./report-fake.ts";
+import { explainCluster, problemsOf, webWith } from "./report-fake.ts";
 
 const fails = [speakerStatus("node2", { kubeProxyFails: true })];
 const hasYielded = [
@@ -43,4 +43,13 @@ test("no VIP can be moved to the node", () => {
     kind: "refused",
     message: expect.stringContaining("kube-proxy"),
   });
+});
+
+test.each([
+  ["node1", "its kube-proxy can't write its rules"],
+  ["node2", undefined],
+])("while %s leads, the node's obstacle is %s", (leader, obstacle) => {
+  const changes = { speakerStatuses: fails, l2Statuses: [l2Status("web", leader)] };
+  const { nodes } = explainCluster(snapshotWith(changes));
+  expect(nodes.find(({ name }) => name === "node2")?.obstacle).toBe(obstacle);
 });
