@@ -373,6 +373,12 @@ describe("--prune and a renamed Service", () => {
     manifest("site", annotations, { selector: { app: "web" }, ...spec });
   const KEPT = [0, "note site GetsAddress", "note web ReleasesAddress"];
 
+  test("without the flag, the error names it", async () => {
+    const cluster = { services: [marked(stored("web", "10.0.0.1"), FLUX)] };
+    const { code, out } = await run("apply -f file", [site(REQUEST)], cluster);
+    expect([code, out]).toEqual([1, expect.stringContaining("--prune")]);
+  });
+
   describe.each([
     ["Flux", FLUX],
     [

@@ -110,11 +110,14 @@ function refusalEffect(why: string, { before, after }: ComparedService): Service
   const what = isPending
     ? "Would stay pending."
     : `Would have ${describeAddresses(after)}, but not what it requests.`;
+  const mayBeRenamed = before === undefined && after.unmet?.reason === "AddressInUse";
   return {
     severity: isKnown ? "warning" : "error",
     reason: isPending ? "StaysPending" : "RequestRefused",
     message: [what, ...(isKnown ? ["That's so without this change too."] : []), why].join(" "),
-    nextStep: "",
+    nextStep: mayBeRenamed
+      ? "If it's that Service with a new name, keep the address, and check the files with --prune."
+      : "",
   };
 }
 

@@ -104,7 +104,7 @@ function withoutOwnObjects(missing: readonly Manifest[], { namespace }: Snapshot
       "The files have no pool, advertisement, or BGP resource, so --prune would count all of " +
       `yours as deleted: ${countOf(missing.length, "object")}.`,
     nextStep:
-      "Add the files that have them, or leave out --prune. If you do delete them, check that " +
-      "with 'kubectl herald simulate delete'.",
+      "Add the files that have them with another -f, or leave out --prune. If you do delete " +
+      "them, check that with 'kubectl herald simulate delete'.",
   };
 }
