@@ -166,6 +166,24 @@ describe("a subnet that no node has", () => {
     ]);
   });
 
+  test.each([
+    [["eth9"], UNKNOWN],
+    [["eth0"], [0]],
+    [["eth0", "eth9"], [0]],
+  ])("with the interfaces %j, of which eth9 is in another subnet", async (names, expected) => {
+    const interfaces = [
+      { name: "eth0", addresses: ["10.0.0.250/24"] },
+      { name: "eth9", addresses: ["10.77.0.1/24"] },
+    ];
+    const cluster = {
+      ...WEB,
+      l2Advertisements: [resource("lan", {})],
+      speakerStatuses: NODES.map((node) => speakerStatus(node, { interfaces })),
+    };
+    const change = [own("L2Advertisement", "lan", { interfaces: names })];
+    expect(await judge("apply -f file", change, cluster)).toEqual(expected);
+  });
+
   test("holds if a Service is served in that range today", async () => {
     const db = stored("db", "10.9.0.1", { "metallb.io/ip-allocated-from-pool": "far" });
     const cluster = {

@@ -7,9 +7,12 @@
 import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { configText } from "../../../lib/config/config.ts";
 import type { SpeakerReports } from "../../../lib/diagnosis/cluster/speaker-reports.ts";
+import { explainWrongInterface } from "../../../lib/diagnosis/reachability/interfaces.ts";
+import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
 import { type Service, splitKey } from "../../../lib/kube/objects.ts";
 import { memoize } from "../../../lib/memoize.ts";
 import { familyOf, parseIpAddress, rangeContains } from "../../../lib/net/ip-address.ts";
+import { advertisementsFor } from "../../../lib/placement/service-pool.ts";
 import { subnetsOf } from "../../../lib/status/reported-subnets.ts";
 import { listOf } from "../../../lib/wording.ts";
 import type { Outcomes } from "../serving/outcomes.ts";
@@ -89,7 +92,7 @@ function doubtsAboutPods(former: Service, next: Service, pods: KnownPods): strin
 /** The ways on which traffic reaches the nodes today. */
 class KnownPaths {
   readonly #now: Outcomes;
-  /** The IPs that only a node outside their subnet announces, so a router must have a route. */
+  /** The IPs that are announced only outside of their subnet, so a router must have a route. */
   #routed: readonly string[] | undefined;
 
   constructor(now: Outcomes) {
@@ -108,7 +111,7 @@ class KnownPaths {
     if (isInLayer2 && !isOutsideSubnet(key, address, outcomes)) return undefined;
     if (isInLayer2 && this.#isRouted(address)) return undefined;
     if (peers === undefined) {
-      return `a router sends the traffic of ${address} to a node that isn't in that subnet`;
+      return `a router sends the traffic of ${address} to an interface outside of its subnet`;
     }
     const names = listOf(peers.map((name) => `"${name}"`));
     return `a router accepts a session of the BGPPeer ${names}, which none has accepted yet`;
@@ -156,20 +159,33 @@ class KnownPaths {
   }
 }
 
-/** The different sets of subnets that the nodes have. Most clusters have one. */
+/** The different sets of interfaces and subnets that the nodes have. Most clusters have one. */
 const networksOf = memoize(({ byNode }: SpeakerReports) => {
   const all = [...byNode.values()].flatMap(({ interfaces }) =>
-    interfaces ? [interfaces.flatMap(subnetsOf)] : [],
+    interfaces ? [interfaces.map((each) => ({ name: each.name, subnets: subnetsOf(each) }))] : [],
   );
-  return [...new Map(all.map((subnets) => [configText(subnets), subnets])).values()];
+  return [...new Map(all.map((network) => [configText(network), network])).values()];
 });
 
+/** Whether the leader would announce the address on no interface in its subnet. */
 function isOutsideSubnet(key: string, address: string, outcomes: Outcomes): boolean {
+  const { cluster, services } = outcomes.view;
+  const info = services.get(key)?.info;
+  const pool = info && poolOfService(info, cluster);
+  if (info === undefined || pool === undefined) return false;
+  const advertisements = advertisementsFor(info, pool, cluster.parts.config.l2Advertisements);
   // That spares the election, which takes long with many nodes.
   const ip = parseIpAddress(address);
-  const isEverywhere = networksOf(outcomes.view.cluster.reports).every((subnets) =>
-    subnets.some((subnet) => rangeContains(subnet, ip)),
-  );
+  const isEverywhere = networksOf(cluster.reports).every((network) => {
+    const inside = network.filter(({ subnets }) => subnets.some((each) => rangeContains(each, ip)));
+    return advertisements.every(({ interfaces }) =>
+      inside.some(({ name }) => interfaces.length === 0 || interfaces.includes(name)),
+    );
+  });
   if (isEverywhere) return false;
-  return outcomes.electionOf(key)?.isInSubnet(outcomes.leaderOf(key), address) === false;
+  const node = outcomes.leaderOf(key);
+  if (outcomes.electionOf(key)?.isInSubnet(node, address) === false) return true;
+  return (
+    node !== undefined && explainWrongInterface({ node, address }, info, cluster) !== undefined
+  );
 }

@@ -37,13 +37,13 @@ export function explainInterfaces(
 
 /**
  * Explains that the leader may announce only on interfaces outside of the VIP's network, while
- * another one is inside. Such a setup can work, so ask only for the cause of a failure.
+ * another one is inside. Such a setup can work, so it's no fault by itself.
  */
 export function explainWrongInterface(
-  { info, leader: { node, test } }: ServiceWithLeader,
+  { node, address }: { readonly node: string; readonly address: string },
+  info: ServiceInfo,
   cluster: ClusterInfo,
 ): Omit<Explanation, "reason"> | undefined {
-  const address = test?.address ?? info.ingress[0] ?? "";
   const advertisements = limitingAdvertisements(node, info, cluster);
   const allowed = new Set(advertisements.flatMap(({ interfaces }) => interfaces));
   const { interfaces = [] } = cluster.reports.byNode.get(node) ?? {};
