@@ -40,3 +40,23 @@ test("a failure in one run of three is hidden by the median, but not by the wors
   expect(figures).toMatchObject([{ value: 0 }]);
   expect(figures.map(worstRun)).toMatchObject([{ value: 7, samples: 3 }]);
 });
+
+test("the short table of situations leaves out no situation that Herald loses", () => {
+  const situation = (title: string, ...values: number[]): Recorded[] =>
+    ["Herald", "MetalLB", "Herald, cuts", "MetalLB, cuts"].map((metric, index) =>
+      run("", values[index] ?? 0, { bench: "situations", case: title, metric }),
+    );
+  const runs = [
+    ...situation("Won", 1, 5, 0, 9),
+    ...situation("Equal", 1.2, 1, 3, 3),
+    ...situation("Slower", 4, 1, 0, 0),
+    ...situation("More cuts", 1, 5, 9, 2),
+    ...situation("The leader loses power", 1, 5, 20, 20),
+  ];
+  const page = withFigures("<!-- figures: situations -->\n<!-- end -->", medianFigures(runs));
+  expect(page.split("\n").filter((line) => / s \|/.test(line))).toEqual([
+    "| The leader loses power | 1.0 s | 5.0 s | 20/20 |",
+    "| Slower | 4.0 s | **1.0 s** | 0/0 |",
+    "| More cuts | 1.0 s | 5.0 s | 9/**2** |",
+  ]);
+});

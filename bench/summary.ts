@@ -2,7 +2,7 @@
  * The tables for users, in the README and in docs/benchmarks.md. A page marks the place of a table
  * with the comments `<!-- figures: NAME -->` and `<!-- end -->`.
  */
-import { comparisonTable } from "./comparison.ts";
+import { comparisonTable, shortComparisonTable } from "./comparison.ts";
 import type { Figure } from "./figure.ts";
 import * as footprint from "./footprint/cases.ts";
 import { markdownTable } from "./markdown.ts";
@@ -21,25 +21,31 @@ const NOT_MEASURED = "Not measured";
 
 interface Column {
   readonly title: string;
-  /** The product's name in the cases of each benchmark that measures it. */
-  readonly names: { readonly footprint: string; readonly "failover-kind"?: string };
+  /** The product's name in the figures of each benchmark that measures it. */
+  readonly names: Readonly<Partial<Record<string, string>>>;
 }
 
 interface Row {
   readonly title: string;
-  readonly bench: keyof Column["names"];
-  /** The figure's case, after the name of the product. */
-  readonly case: string;
-  readonly metric: string;
+  readonly bench: string;
+  /** Identifies the figure of the product with this name. */
+  readonly keyOf: (name: string) => Pick<Figure, "case" | "metric">;
   readonly format: (value: number) => string;
 }
 
 const COLUMNS: readonly Column[] = [
-  { title: "Herald", names: { footprint: footprint.HERALD, "failover-kind": "Herald" } },
+  {
+    title: "Herald",
+    names: { footprint: footprint.HERALD, "failover-kind": "Herald", situations: "Herald" },
+  },
   { title: "MetalLB 0.15, default (with FRR)", names: { footprint: footprint.METALLB_DEFAULT } },
   {
     title: "MetalLB 0.15 without FRR",
-    names: { footprint: footprint.METALLB_WITHOUT_FRR, "failover-kind": "MetalLB" },
+    names: {
+      footprint: footprint.METALLB_WITHOUT_FRR,
+      "failover-kind": "MetalLB",
+      situations: "MetalLB",
+    },
   },
 ];
 
@@ -49,12 +55,13 @@ const percent = (millicores: number): string => `${(millicores / 10).toFixed(1)}
 const roughly = (count: number): string => Number(count.toPrecision(2)).toLocaleString("en-US");
 
 function cost(title: string, quantity: string, format: Row["format"]): Row {
-  return { title, bench: "footprint", case: `: ${quantity}`, metric: "sum", format };
+  const keyOf: Row["keyOf"] = (name) => ({ case: `${name}: ${quantity}`, metric: "sum" });
+  return { title, bench: "footprint", keyOf, format };
 }
 
 function outage(title: string, quantity: string, role = "a plain node"): Row {
-  const what = `, ${role}: ${quantity}`;
-  return { title, bench: "failover-kind", case: what, metric: "p50", format: seconds };
+  const keyOf: Row["keyOf"] = (name) => ({ case: `${name}, ${role}: ${quantity}`, metric: "p50" });
+  return { title, bench: "failover-kind", keyOf, format: seconds };
 }
 
 const CPU_TITLE = "CPU on three idle nodes (share of one core)";
@@ -78,26 +85,59 @@ const FAILOVER: readonly Row[] = [
   ),
 ];
 
-const isBgp = (figure: Figure): boolean => figure.case.startsWith("BGP");
+const BGP_UPGRADE = "BGP with FRR: a rolling update replaces the speakers";
 
-/** The benchmark of each table, and how its figures are formatted. */
-const TABLES: Readonly<Record<string, [string, (figures: readonly Published[]) => string]>> = {
-  failover: ["failover-kind", (figures) => comparison(FAILOVER, figures)],
-  costs: ["footprint", (figures) => comparison(COSTS, figures)],
-  layer2: [
+const BGP_UPGRADE_CUTS: Row = {
+  title: "Cuts in an upgrade with BGP, with 60 connections open",
+  bench: "situations",
+  keyOf: (name) => ({ case: BGP_UPGRADE, metric: `${name}, cuts` }),
+  format: String,
+};
+
+/** The situations that the short table shows even if Herald doesn't lose them. */
+const COMMON_SITUATIONS = [
+  "The leader loses power",
+  "A former leader returns after a power loss, and open connections stay open",
+  "A node with one of two pods loses power",
+  "The leader's speaker crashes and restarts, and open connections stay open",
+  "A rolling update replaces the speakers",
+  BGP_UPGRADE,
+  `${BGP_UPGRADE}, and a \`Local\` Service has one pod`,
+  "BGP with FRR: a speaker crashes and restarts",
+  "BGP with a hold time of 9 s: a node loses power",
+];
+
+/** How a table is formatted, and the benchmarks whose figures it shows. */
+type Table = readonly [format: (figures: readonly Published[]) => string, ...benches: string[]];
+
+/** The tables that the benchmarks print. */
+const PRINTED: Readonly<Record<string, Table>> = {
+  failover: [(figures) => comparison(FAILOVER, figures), "failover-kind"],
+  costs: [(figures) => comparison(COSTS, figures), "footprint"],
+  all: [(figures) => comparisonTable(figures.map(worstRun)), "situations"],
+  speed: [speedTable, "scaling"],
+  scaling: [scalingTable, "scaling"],
+  size: [sizeTable, "size"],
+};
+
+/** The tables that a page can show. */
+const TABLES: Readonly<Record<string, Table>> = {
+  ...PRINTED,
+  headline: [
+    (figures) => comparison([...FAILOVER, BGP_UPGRADE_CUTS], figures),
+    "failover-kind",
     "situations",
-    (all) => comparisonTable(all.filter((each) => !isBgp(each)).map(worstRun)),
   ],
-  bgp: ["situations", (all) => comparisonTable(all.filter(isBgp).map(worstRun))],
-  speed: ["scaling", speedTable],
-  scaling: ["scaling", scalingTable],
-  size: ["size", sizeTable],
+  situations: [
+    (figures) => shortComparisonTable(figures.map(worstRun), COMMON_SITUATIONS),
+    "situations",
+  ],
 };
 
 /** The tables of one benchmark, whether or not a page shows them. */
 export function tablesOf(name: string, published: readonly Published[]): string[] {
   const figures = published.filter(({ bench }) => bench === name);
-  return Object.values(TABLES).flatMap(([bench, table]) => (bench === name ? table(figures) : []));
+  return Object.values(PRINTED).flatMap(([table, bench]) => (bench === name ? table(figures) : []));
 }
 
 /**
@@ -107,9 +147,10 @@ export function tablesOf(name: string, published: readonly Published[]): string[
  */
 export function withFigures(page: string, published: readonly Published[]): string {
   return page.replaceAll(MARKED_TABLE, (_, name: string) => {
-    const [bench, table] = TABLES[name] ?? [];
-    if (table === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
-    const figures = published.filter((figure) => figure.bench === bench);
+    const known = TABLES[name];
+    if (known === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
+    const [table, ...benches] = known;
+    const figures = published.filter(({ bench }) => benches.includes(bench));
     const parts = [
       `<!-- figures: ${name} -->`,
       table(figures),
@@ -137,9 +178,8 @@ function comparison(rows: readonly Row[], figures: readonly Figure[]): string {
 }
 
 function cellOf(row: Row, { names }: Column, figures: readonly Figure[]): string {
-  const figure = figures.find(
-    (each) => each.case === `${names[row.bench]}${row.case}` && each.metric === row.metric,
-  );
+  const key = row.keyOf(names[row.bench] ?? "");
+  const figure = figures.find((each) => each.case === key.case && each.metric === key.metric);
   const isMeasured = figure !== undefined && (figure.samples ?? 0) >= MIN_RUNS;
   return isMeasured ? row.format(figure.value) : NOT_MEASURED;
 }

@@ -63,13 +63,14 @@ export function reporterFor(name: string): Report {
     printFigure({ bench: "size", case: name, ...METRICS[metric], value, samples: 1 });
 }
 
-/** A Markdown table with one row per cluster size. Cells that weren't measured are empty. */
+/** A Markdown table with one row per measured cluster size. */
 export function sizeTable(figures: readonly Figure[]): string {
   const cases = [
     ...[MANY_SPEAKERS, MANY_OBJECTS].map((size) => caseOf(size, "real")),
     ...SIMULATED.map((size) => caseOf(size, "simulated")),
   ];
-  const rows = cases.map((name) => {
+  const measured = cases.filter((name) => figures.some((figure) => figure.case === name));
+  const rows = measured.map((name) => {
     const ofCase = figures.filter((figure) => figure.bench === "size" && figure.case === name);
     const find = (key: Metric): Figure[] =>
       ofCase.filter(({ metric }) => metric === METRICS[key].metric);
