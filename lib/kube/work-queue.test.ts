@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
+import { sleep } from "../runtime/clock.ts";
 import { silentLogger } from "../runtime/log-fake.ts";
 import { seededRandom } from "../runtime/random-fake.ts";
 import { KubeError } from "./client.ts";
@@ -239,4 +240,34 @@ test("urgent keys go first, in their order, also if they were queued before", as
   });
   await clock.advance(1);
   expect(done).toEqual(["d", "b", "a", "c"]);
+});
+
+test("only urgent keys that have waited get more workers", async () => {
+  const { clock, queue } = setUp({
+    isUrgent: (key) => key.startsWith("urgent"),
+    overdue: { afterMs: 150, concurrency: 3 },
+  });
+  const starts: [key: string, afterMs: number][] = [];
+  const begin = clock.now();
+  const urgent = [1, 2, 3, 4, 5, 6].map((number) => `urgent${number}`);
+  for (const key of ["a", "b", ...urgent]) queue.add(key);
+  queue.run(async (key) => {
+    starts.push([key, clock.now() - begin]);
+    await sleep(clock, 100);
+    return "done";
+  });
+  await clock.advance(120);
+  // Adding a key again doesn't restart its wait.
+  queue.add("urgent3");
+  await clock.advance(1_000);
+  expect(Object.fromEntries(starts)).toEqual({
+    urgent1: 0,
+    urgent2: 100,
+    urgent3: 200,
+    urgent4: 200,
+    urgent5: 200,
+    urgent6: 300,
+    a: 400,
+    b: 500,
+  });
 });
