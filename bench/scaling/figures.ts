@@ -29,6 +29,8 @@ export const QUANTITIES = {
   routed: { title: "time from the start until the router has all routes", unit: "s" },
   withdrawn: { title: "longest time until a route ends, with 100 pools", unit: "s" },
   marked: { title: "time until a dead node's 30 pods are marked", unit: "s" },
+  moved: { title: "time until the statuses have left a dead node", unit: "s" },
+  movedWhileBusy: { title: "time until the statuses have left a dead node, when busy", unit: "s" },
   newCreated: { title: "time to create 1,000 new Services", unit: "s" },
   newAssigned: { title: "time until 1,000 new Services have an address", unit: "s" },
   newAnswering: { title: "time until 1,000 new Services answer", unit: "s" },

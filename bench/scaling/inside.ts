@@ -23,6 +23,8 @@ import {
  * fast the API server allows any controller to be.
  */
 const PLAIN_SIZE = 1000;
+/** The number of Services at which the statuses are timed after the death of a node. */
+const STATUSES_SIZE = 1000;
 
 const sizes = (listOption("sizes") ?? [100, 1000, 5000]).map(Number).toSorted((a, b) => a - b);
 const only = listOption("only");
@@ -53,6 +55,9 @@ for (const [index, size] of sizes.entries()) {
   await createServices(testbed, services, sizes[index - 1]);
   await testbed.backUp();
   if (runs("layer2")) for (const product of products) await measure(product, services);
+  if (runs("statuses") && size === STATUSES_SIZE && products.includes("Herald")) {
+    await measureStatuses(services);
+  }
   if (runs("new") && index === 0) {
     for (const product of products) await measureNewServices(product, services);
   }
@@ -70,6 +75,12 @@ async function measure(product: Product, services: ServiceGroup): Promise<void> 
   if (runs("costs") && runs("restart")) await trial.restartController();
   if (runs("down") && product === "Herald") await trial.killNode();
   await trial.stop();
+}
+
+async function measureStatuses(services: ServiceGroup): Promise<void> {
+  const trial = await prepare("Herald", services);
+  await trial.startUntimed();
+  await trial.moveStatuses();
 }
 
 async function measureNewServices(product: Product, services: ServiceGroup): Promise<void> {

@@ -10,7 +10,7 @@
  * - `--nodes=3`: the number of speakers.
  * - `--node-options=--cpu-prof,--cpu-prof-dir=/tmp/profiles`: for Herald's programs.
  * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `down`, `new`,
- *   `bgp`, or `withdrawal`. Without `costs`, a run measures only times, and is much shorter.
+ *   `statuses`, `bgp`, or `withdrawal`. A run without `costs` has only times, and is much shorter.
  *
  * To profile a start, use perf. `--cpu-prof` also counts the time that threads wait in the kernel:
  *

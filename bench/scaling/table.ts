@@ -22,6 +22,14 @@ const TIMES: readonly (readonly [string, Key])[] = [
     "A node dies among 5,000 Services, until its 30 pods are marked",
     { role: "controller", quantity: "marked", size: 5000 },
   ],
+  [
+    "A node dies among 1,000 Services, until all statuses are right",
+    { role: "speaker", quantity: "moved", size: 1000 },
+  ],
+  [
+    "The same while 15 Services a second are created",
+    { role: "speaker", quantity: "movedWhileBusy", size: 1000 },
+  ],
 ];
 
 const COSTS: readonly Quantity[] = ["memory", "peak", "start", "idle"];

@@ -14,11 +14,13 @@ import { untilAllAnswer } from "./arp-client.ts";
 import { isWrite, summarize } from "./audit-log.ts";
 import { createPolicy, PODS_ON_NODE, runPodsOn } from "./down-node.ts";
 import type { Product, Quantity, Role } from "./figures.ts";
+import { servicesLedBy, untilStatusesMoved } from "./moved-statuses.ts";
 import { Program } from "./programs.ts";
 import type { Router } from "./router.ts";
 import type { Testbed } from "./testbed.ts";
 import {
   createServices,
+  createSteadily,
   endPods,
   evacuate,
   type ServiceGroup,
@@ -41,6 +43,8 @@ const CHANGES = 1000;
 /** The number of Services whose pods are terminating, and of those whose pods are then removed. */
 const TERMINATING = 200;
 const REMOVALS = 20;
+/** The rate at which Services are created in a busy cluster, from this long before a failure. */
+const BUSY = { perSecond: 15, beforeMs: 10_000 } as const;
 const POWER_FAILURE_MS = 3_000;
 const TIMEOUT_MS = 600_000;
 const RESOURCES = `/apis/metallb.io/v1beta1/namespaces/${HERALD_NAMESPACE}`;
@@ -164,6 +168,44 @@ export class Trial {
         await this.#stop(this.#speakers, 0);
       });
     }
+  }
+
+  /**
+   * Lets the last node die, in turns in a quiet cluster and while Services are created, and
+   * measures the time until the statuses of all its VIPs name their new leaders.
+   */
+  async moveStatuses(): Promise<void> {
+    await this.#untilStatuses(this.#services.count);
+    await this.#untilQuiet(SHORT_QUIET_MS);
+    await this.stop();
+    await this.#testbed.backUp("served");
+    for (let run = 0; run < RUNS; run++) {
+      await this.#timeStatuses("moved");
+      await this.#timeStatuses("movedWhileBusy");
+    }
+  }
+
+  async #timeStatuses(quantity: "moved" | "movedWhileBusy"): Promise<void> {
+    const testbed = this.#testbed;
+    const dead = testbed.host(`node${testbed.nodes.length}`);
+    await testbed.restore("served");
+    this.#launch([this.#controller, ...this.#speakers]);
+    await this.#untilAllAnswer();
+    await this.#untilQuiet(SHORT_QUIET_MS);
+    const services = await servicesLedBy(testbed, dead);
+    const end = new AbortController();
+    const pace = { perSecond: BUSY.perSecond, signal: end.signal };
+    const creation = quantity === "moved" ? undefined : createSteadily(testbed, NEW_SERVICES, pace);
+    if (creation !== undefined) await sleep(BUSY.beforeMs);
+    const since = Date.now();
+    await testbed.whileUnplugged(dead, async () => {
+      await this.#stop(this.#speakers.slice(-1), 0);
+      const movedAt = await untilStatusesMoved(testbed, services, { dead, since });
+      this.#report("speaker", quantity, (movedAt - since) / 1000);
+      end.abort();
+      await creation;
+      await this.stop();
+    });
   }
 
   /** Measures what the start has cost when every status is written, and then the idle cost. */

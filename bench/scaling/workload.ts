@@ -155,6 +155,21 @@ export function createServices(testbed: Testbed, group: ServiceGroup, from = 0):
   });
 }
 
+/** Creates Services of the group at a steady rate, until the signal aborts. */
+export async function createSteadily(
+  testbed: Testbed,
+  group: ServiceGroup,
+  { perSecond, signal }: { readonly perSecond: number; readonly signal: AbortSignal },
+): Promise<void> {
+  const begin = performance.now();
+  const creations: Promise<void>[] = [];
+  for (let count = 1; !signal.aborted && count <= group.count; count++) {
+    creations.push(createServices(testbed, { ...group, count }, count - 1));
+    await sleep(Math.max(0, begin + (count * 1000) / perSecond - performance.now()));
+  }
+  await Promise.all(creations);
+}
+
 /** Replaces this number of pods at a steady rate, round-robin over the group's EndpointSlices. */
 export async function replacePods(
   testbed: Testbed,
