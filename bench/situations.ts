@@ -4,10 +4,10 @@
  * time, so both have the same load.
  *
  * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
- * each situation, and reports the median outage and the most cuts. `--only=bgp` selects all
- * situations with BGP, `--only=bgp-nodes` those in which a node fails, and `--only=bgp-restarts`
- * those that show for how long routes stay. To record the results, pass the same options to `node
- * bench/main.ts situations`.
+ * each situation, and reports the median outage and the most cuts. `--only=layer2` and `--only=bgp`
+ * select a mode, `--only=bgp-nodes` the situations with BGP in which a node fails, and
+ * `--only=bgp-restarts` those that show for how long routes stay. To record the results, pass the
+ * same options to `node bench/main.ts situations`.
  */
 import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { RESTART_SITUATIONS } from "../test/lab/situations/bgp/restart-situations.ts";
@@ -31,6 +31,7 @@ for (const result of results) {
 }
 
 function situationsNamed(name: string): readonly Situation[] {
+  if (name === "layer2") return SITUATIONS;
   if (name === "bgp") return BGP_SITUATIONS;
   if (name === "bgp-nodes") return BGP_NODE_SITUATIONS;
   if (name === "bgp-restarts") return RESTART_SITUATIONS;
