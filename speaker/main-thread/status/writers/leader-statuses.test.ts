@@ -1,8 +1,10 @@
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { KubeError } from "../../../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../../../lib/kube/fake/client-fake.ts";
 import { Informer } from "../../../../lib/kube/informer.ts";
 import { type CustomResource, serviceL2Statuses } from "../../../../lib/kube/objects.ts";
 import { FakeClock } from "../../../../lib/runtime/clock-fake.ts";
+import { sleep } from "../../../../lib/runtime/clock.ts";
 import { silentLogger } from "../../../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../../../lib/runtime/random-fake.ts";
 import { LeaderStatuses } from "./leader-statuses.ts";
@@ -293,5 +295,62 @@ describe("LeaderStatuses", () => {
     api.outage(false);
     await clock.advance(15_000);
     expect(statuses()).toHaveLength(20);
+  });
+});
+
+describe("LeaderStatuses, when a leader has died", () => {
+  /** Leaves node1's objects of these Services, and returns a speaker that knows them. */
+  async function successorOf(services: readonly string[]): Promise<Speaker> {
+    start("node1", ...services);
+    await clock.advance(5_000);
+    await stop();
+    const successor = start("node2");
+    await clock.advance(1);
+    return successor;
+  }
+
+  function failPatches(times: number): void {
+    const error = new KubeError({ code: 500, reason: "InternalError", message: "try again" });
+    api.failNext({ verb: "patch", times, error });
+  }
+
+  test("keeps its object until the new leader's is written", async () => {
+    const successor = await successorOf([SERVICE]);
+    failPatches(2);
+    successor.lead(SERVICE);
+    await clock.advance(100);
+    expect(statuses()).toEqual(leader("node1"));
+    await clock.advance(2_000);
+    expect(statuses()).toEqual(leader("node2"));
+  });
+
+  test("keeps its object if the successor loses the VIP before it could write", async () => {
+    const successor = await successorOf([SERVICE]);
+    failPatches(1);
+    successor.lead(SERVICE);
+    await clock.advance(1);
+    successor.lose(SERVICE);
+    await clock.advance(5_000);
+    expect(statuses()).toEqual(leader("node1"));
+  });
+
+  test("writes two objects at a time, and six after three seconds", async () => {
+    const services = Array.from({ length: 60 }, (_, index) => `default/svc${index}`);
+    const successor = await successorOf(services);
+    const patch = api.patch.bind(api);
+    let inFlight = 0;
+    vi.spyOn(api, "patch").mockImplementation(async (...args) => {
+      inFlight += 1;
+      await sleep(clock, 100);
+      inFlight -= 1;
+      return patch(...args);
+    });
+    for (const service of services) successor.lead(service);
+    await clock.advance(2_950);
+    expect(inFlight).toBe(2);
+    await clock.advance(200);
+    expect(inFlight).toBe(6);
+    await clock.advance(1_500);
+    expect(statuses()).toEqual(services.flatMap(() => leader("node2")));
   });
 });

@@ -165,8 +165,7 @@ export class LeaderStatuses {
    * VIPs, which are only missing.
    */
   #replace(service: string, { metadata, status }: CustomResource): void {
-    this.#statuses.correctFirst(objectName("l2", this.#node, service));
-    this.#statuses.correctFirst(metadata.name);
+    this.#statuses.supersede({ own: objectName("l2", this.#node, service), former: metadata.name });
     const { node } = (status ?? {}) as { readonly node?: string };
     if (node !== undefined && node !== this.#node) this.#listener.onReplaced(service, node);
   }
