@@ -177,6 +177,9 @@ export class Trial {
   async moveStatuses(): Promise<void> {
     await this.#untilStatuses(this.#services.count);
     await this.#untilQuiet(SHORT_QUIET_MS);
+    // The controller must release its Lease, or it would wait for that at the start of each run.
+    await this.#stop(this.#standbys);
+    await this.#stop([this.#controller]);
     await this.stop();
     await this.#testbed.backUp("served");
     for (let run = 0; run < RUNS; run++) {
@@ -192,11 +195,11 @@ export class Trial {
     this.#launch([this.#controller, ...this.#speakers]);
     await this.#untilAllAnswer();
     await this.#untilQuiet(SHORT_QUIET_MS);
-    const services = await servicesLedBy(testbed, dead);
     const end = new AbortController();
     const pace = { perSecond: BUSY.perSecond, signal: end.signal };
     const creation = quantity === "moved" ? undefined : createSteadily(testbed, NEW_SERVICES, pace);
     if (creation !== undefined) await sleep(BUSY.beforeMs);
+    const services = await servicesLedBy(testbed, dead);
     const since = Date.now();
     await testbed.whileUnplugged(dead, async () => {
       await this.#stop(this.#speakers.slice(-1), 0);
