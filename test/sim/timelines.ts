@@ -1,4 +1,4 @@
-/** Three typical runs. The diagram in docs/contributing/leadership.md has the first one's times. */
+/** Three typical runs. The diagrams in docs/contributing/leadership.md have their times. */
 
 import { NEW_VIP_MS } from "../../speaker/election/timing.ts";
 import { type NodeId, nodeIdOf, type SimEvent } from "./events.ts";
