@@ -67,6 +67,14 @@ test("a kube-proxy that has never been seen is no evidence", async () => {
   expect(sent).toEqual([]);
 });
 
+test("a kube-proxy that starts after the speaker, and stops soon, has been seen", async () => {
+  const { clock, node, isStaleAfter } = start(REFUSED);
+  await clock.advance(22_000);
+  node.answer = HEALTHY;
+  await clock.advance(2_000);
+  expect(await isStaleAfter(REFUSED)).toBe(true);
+});
+
 test("on a NotReady Node, the evidence ends a second after kube-proxy is back", async () => {
   const { clock, node, rules, isStaleAfter } = start();
   rules.setNotReady(true);
