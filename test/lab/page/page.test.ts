@@ -275,7 +275,8 @@ describe.skipIf(reason !== undefined)(
       }));
       const unplugged = ["node2"];
       await open(SMALL, {
-        unplug: async (node) => void unplugged.push(node),
+        // As in the playground, the report shows the effect only some time after the response.
+        unplug: async (node) => void setTimeout(() => unplugged.push(node), 500),
         plugIn: () => Promise.resolve(),
         state: () => ({ unplugged, requests }),
       });
@@ -289,7 +290,15 @@ describe.skipIf(reason !== undefined)(
 
       // No speaker reports these nodes, and the search doesn't name them.
       await page.click(WEB);
+      await page.evaluate(`{
+        const plug = document.querySelector("[data-node=node3] .plug");
+        window.labels = new Set();
+        new MutationObserver(() => window.labels.add(plug.textContent))
+          .observe(plug, { subtree: true, childList: true, characterData: true });
+      }`);
       await page.click("[data-node=node3] .plug button");
+      await soon(() => page.text("[data-node=node3] .plug")).toBe("Plug it in");
+      expect(await page.evaluate("[...window.labels]")).toEqual(["Pulling...", "Plug it in"]);
       await searchFor("web");
       await page.click("[data-node=node1] .plug button");
       await soon(() => page.count("[data-state=down] .plug .primary")).toBe(3);
