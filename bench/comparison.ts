@@ -23,12 +23,15 @@ export function comparisonTable(figures: readonly Figure[]): string {
   return tableOf(resultsOf(figures));
 }
 
-/** As `comparisonTable`, with only the cases of these titles, and then all that Herald loses. */
+/**
+ * As `comparisonTable`, with only the cases of these titles, and then all that Herald loses. A case
+ * without cuts is left out, because it's another measure of a situation, and no outage.
+ */
 export function shortComparisonTable(
   figures: readonly Figure[],
   titles: readonly string[],
 ): string {
-  const results = resultsOf(figures);
+  const results = resultsOf(figures).filter(({ cuts: [herald] }) => herald !== undefined);
   const lost = results.filter((each) => isSlower(each) || cutsMore(each));
   const chosen = titles.flatMap((title) => results.filter((each) => each.title === title));
   return tableOf([...new Set([...chosen, ...lost])]);

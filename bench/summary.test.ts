@@ -16,15 +16,29 @@ function run(product: string, value: number, rest: Partial<Recorded> = {}): Reco
   return { ...stamp, ...memory, case: `${product}: memory (PSS)`, value, ...rest };
 }
 
-test("a table shows the median of all runs, if there are at least three", () => {
+test("a table shows the median of all runs", () => {
   const runs = [
     ...[300, 900, 310, 100].map((value) => run("Herald", value)),
-    ...[200, 210].map((value) => run("MetalLB without FRR", value)),
+    run("MetalLB without FRR", 200),
   ];
   const page = withFigures("<!-- figures: costs -->\nold\n<!-- end -->", medianFigures(runs));
-  expect(page).toContain("| Memory on three nodes (PSS) | 305 MB | Not measured | Not measured |");
+  expect(page).toContain("| Memory on three nodes (PSS) | 305 MB | Not measured | 200 MB |");
   expect(page).toContain("Hardware: 2 cores of AMD EPYC.");
   expect(page).not.toContain("old");
+});
+
+test("a failover needs three runs", () => {
+  const outage = (product: string, samples: number): Recorded =>
+    run("", 1_200, {
+      bench: "failover-kind",
+      case: `${product}, a plain node: all requests fail for`,
+      metric: "p50",
+      samples,
+    });
+  const figures = medianFigures([outage("Herald", 3), outage("MetalLB", 2)]);
+  expect(withFigures("<!-- figures: failover -->\n<!-- end -->", figures)).toContain(
+    "| Complete outage when a node dies | 1.2 s | Not measured |",
+  );
 });
 
 test("a run that gave up counts as the longest, and the goal is the newest", () => {
@@ -50,6 +64,7 @@ test("the short table of situations leaves out no situation that Herald loses", 
     ...situation("Won", 1, 5, 0, 9),
     ...situation("Equal", 1.2, 1, 3, 3),
     ...situation("Slower", 4, 1, 0, 0),
+    ...situation("Slower, until its routes end", 4, 1).slice(0, 2),
     ...situation("More cuts", 1, 5, 9, 2),
     ...situation("The leader loses power", 1, 5, 20, 20),
   ];

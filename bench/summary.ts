@@ -9,14 +9,15 @@ import { markdownTable } from "./markdown.ts";
 import { type Published, worstRun } from "./results.ts";
 import { scalingTable, speedTable } from "./scaling/table.ts";
 import { sizeTable } from "./size/figures.ts";
+import { switchTable } from "./switch/table.ts";
 
 /** The pages with such tables, from the root of the repository. */
 export const SUMMARY_PAGES = ["README.md", "docs/benchmarks.md"] as const;
 
 const MARKED_TABLE = /<!-- figures: (\w+) -->\n[^]*?<!-- end -->/g;
 
-/** A median of fewer runs isn't shown. */
-const MIN_RUNS = 3;
+/** The time of a failover depends on chance, so a median of fewer runs isn't shown. */
+const MIN_FAILOVERS = 3;
 const NOT_MEASURED = "Not measured";
 
 interface Column {
@@ -31,6 +32,8 @@ interface Row {
   /** Identifies the figure of the product with this name. */
   readonly keyOf: (name: string) => Pick<Figure, "case" | "metric">;
   readonly format: (value: number) => string;
+  /** With fewer runs, the figure counts as not measured. The default is 1. */
+  readonly minRuns?: number;
 }
 
 const COLUMNS: readonly Column[] = [
@@ -61,7 +64,7 @@ function cost(title: string, quantity: string, format: Row["format"]): Row {
 
 function outage(title: string, quantity: string, role = "a plain node"): Row {
   const keyOf: Row["keyOf"] = (name) => ({ case: `${name}, ${role}: ${quantity}`, metric: "p50" });
-  return { title, bench: "failover-kind", keyOf, format: seconds };
+  return { title, bench: "failover-kind", keyOf, format: seconds, minRuns: MIN_FAILOVERS };
 }
 
 const CPU_TITLE = "CPU on three idle nodes (share of one core)";
@@ -88,7 +91,7 @@ const FAILOVER: readonly Row[] = [
 const BGP_UPGRADE = "BGP with FRR: a rolling update replaces the speakers";
 
 const BGP_UPGRADE_CUTS: Row = {
-  title: "Cuts in an upgrade with BGP, with 60 connections open",
+  title: "Connections cut by an upgrade with BGP",
   bench: "situations",
   keyOf: (name) => ({ case: BGP_UPGRADE, metric: `${name}, cuts` }),
   format: String,
@@ -97,9 +100,9 @@ const BGP_UPGRADE_CUTS: Row = {
 /** The situations that the short table shows even if Herald doesn't lose them. */
 const COMMON_SITUATIONS = [
   "The leader loses power",
-  "A former leader returns after a power loss, and open connections stay open",
+  "The leader loses power, and returns",
   "A node with one of two pods loses power",
-  "The leader's speaker crashes and restarts, and open connections stay open",
+  "The leader's speaker crashes and restarts",
   "A rolling update replaces the speakers",
   BGP_UPGRADE,
   `${BGP_UPGRADE}, and a \`Local\` Service has one pod`,
@@ -118,16 +121,13 @@ const PRINTED: Readonly<Record<string, Table>> = {
   speed: [speedTable, "scaling"],
   scaling: [scalingTable, "scaling"],
   size: [sizeTable, "size"],
+  switch: [switchTable, "switch"],
 };
 
 /** The tables that a page can show. */
 const TABLES: Readonly<Record<string, Table>> = {
   ...PRINTED,
-  headline: [
-    (figures) => comparison([...FAILOVER, BGP_UPGRADE_CUTS], figures),
-    "failover-kind",
-    "situations",
-  ],
+  headline: [headlineTable, "failover-kind", "situations"],
   situations: [
     (figures) => shortComparisonTable(figures.map(worstRun), COMMON_SITUATIONS),
     "situations",
@@ -161,6 +161,14 @@ export function withFigures(page: string, published: readonly Published[]): stri
   });
 }
 
+/** Repeats figures of two other tables, so a situation shows its worst run here too. */
+function headlineTable(figures: readonly Published[]): string {
+  const shown = figures.map((figure) =>
+    figure.bench === "situations" ? worstRun(figure) : figure,
+  );
+  return comparison([...FAILOVER, BGP_UPGRADE_CUTS], shown);
+}
+
 function hardwareOf(figures: readonly Published[]): string {
   const machines = figures.flatMap(({ runs }) => runs.map(({ machine }) => machine));
   const processors = machines.map((machine) =>
@@ -180,6 +188,6 @@ function comparison(rows: readonly Row[], figures: readonly Figure[]): string {
 function cellOf(row: Row, { names }: Column, figures: readonly Figure[]): string {
   const key = row.keyOf(names[row.bench] ?? "");
   const figure = figures.find((each) => each.case === key.case && each.metric === key.metric);
-  const isMeasured = figure !== undefined && (figure.samples ?? 0) >= MIN_RUNS;
+  const isMeasured = figure !== undefined && (figure.samples ?? 0) >= (row.minRuns ?? 1);
   return isMeasured ? row.format(figure.value) : NOT_MEASURED;
 }

@@ -63,21 +63,26 @@ export function reporterFor(name: string): Report {
     printFigure({ bench: "size", case: name, ...METRICS[metric], value, samples: 1 });
 }
 
-/** A Markdown table with one row per measured cluster size. */
+/** A Markdown table with the cluster sizes and the columns that were measured. */
 export function sizeTable(figures: readonly Figure[]): string {
   const cases = [
     ...[MANY_SPEAKERS, MANY_OBJECTS].map((size) => caseOf(size, "real")),
     ...SIMULATED.map((size) => caseOf(size, "simulated")),
   ];
+  const cellOf = (name: string, keys: readonly Metric[]): string =>
+    keys
+      .flatMap((key) => figures.filter(({ metric }) => metric === METRICS[key].metric))
+      .filter((figure) => figure.case === name)
+      .map(format)
+      .join(", ");
   const measured = cases.filter((name) => figures.some((figure) => figure.case === name));
-  const rows = measured.map((name) => {
-    const ofCase = figures.filter((figure) => figure.bench === "size" && figure.case === name);
-    const find = (key: Metric): Figure[] =>
-      ofCase.filter(({ metric }) => metric === METRICS[key].metric);
-    const cells = Object.values(COLUMNS).map((keys) => keys.flatMap(find).map(format).join(", "));
-    return [name, ...cells];
-  });
-  return markdownTable(["Cluster", ...Object.keys(COLUMNS)], rows);
+  const columns = Object.entries(COLUMNS).filter(([, keys]) =>
+    measured.some((name) => cellOf(name, keys) !== ""),
+  );
+  return markdownTable(
+    ["Cluster", ...columns.map(([title]) => title)],
+    measured.map((name) => [name, ...columns.map(([, keys]) => cellOf(name, keys))]),
+  );
 }
 
 function format({ value, unit }: Figure): string {

@@ -82,8 +82,8 @@ async function measure(
   const print = (metric: string, value: number, more: { unit: string; goal?: string }): void =>
     printFigure({ bench: "switch", case: name, metric, value, samples: 1, ...more });
   for (const [who, client] of [
-    ["behind the router", regular],
-    ["new client", newcomer],
+    ["A client behind a router", regular],
+    ["A client without an ARP entry", newcomer],
   ] as const) {
     const { longestGapMs, failed, opened } = client;
     const percent = (100 * failed.length) / opened.length;
@@ -92,6 +92,6 @@ async function measure(
     print(`${who}: failed new connections`, percent, { unit: "%", goal: "<= 0.1 %" });
   }
   const count = { unit: "", goal: "to compare" };
-  print(`dropped of ${VIP_COUNT * OPEN_CONNECTIONS} open connections`, regular.cuts.length, count);
-  print(`moved of ${VIP_COUNT} VIPs`, moved.length, count);
+  print(`Cuts of ${VIP_COUNT * OPEN_CONNECTIONS} open connections`, regular.cuts.length, count);
+  print(`VIPs that end on another node, of ${VIP_COUNT}`, moved.length, count);
 }

@@ -35,7 +35,7 @@ export const NODE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "node-returns",
-    title: "A former leader returns after a power loss, and open connections stay open",
+    title: "The leader loses power, and returns",
     mayCut: "busiest node",
     async fault(fixture, client) {
       const { lab, testbed } = fixture;

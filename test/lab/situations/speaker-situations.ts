@@ -15,7 +15,7 @@ import type { Situation } from "./situation.ts";
 export const SPEAKER_SITUATIONS: readonly Situation[] = [
   {
     name: "crash",
-    title: "The leader's speaker crashes and restarts, and open connections stay open",
+    title: "The leader's speaker crashes and restarts",
     fault: async (fixture) => fixture.lab.crashSpeaker(await fixture.busiestNode()),
     watchSeconds: 8,
   },
