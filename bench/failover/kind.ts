@@ -10,6 +10,7 @@ import assert from "node:assert/strict";
 import { activeController } from "../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../lab/eventually.ts";
 import { Traffic } from "../../lab/observers/traffic.ts";
+import { rank } from "../../lib/placement/rank.ts";
 import { BUDGET, expectMembers } from "../../test/kind/clients.ts";
 import { activeControllerManager, moveEtcdLeader } from "../../test/kind/cluster/control-plane.ts";
 import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
@@ -184,8 +185,14 @@ async function prepareControllersServer(): Promise<string> {
  * move the manager instead.
  */
 async function prepareMetalLb(role: Role): Promise<string> {
-  const victim = await lab.answerer(INGRESS_VIP);
+  const candidates = lab.nodes.map((node) => ({ node, score: 0 }));
+  const [victim = ""] = rank(INGRESS_VIP, candidates);
   for (let reboots = 0; ; reboots++) {
+    // The VIP returns only some time after its node is Ready again.
+    await eventually(async () => assert.equal(await lab.answerer(INGRESS_VIP), victim), {
+      timeoutMs: 120_000,
+      what: "the VIP to be on its first node in rank",
+    });
     const manager = await activeControllerManager(lab);
     if ((manager === victim) === role.hasManager) break;
     assert.ok(reboots < MAX_REBOOTS, `${reboots} reboots left the manager on the wrong node`);
@@ -196,10 +203,6 @@ async function prepareMetalLb(role: Role): Promise<string> {
     });
     await lab.restore(manager);
     await lab.untilHealthy();
-    await eventually(async () => assert.equal(await lab.answerer(INGRESS_VIP), victim), {
-      timeoutMs: 120_000,
-      what: "the VIP to return",
-    });
   }
   await placeEtcdLeader(victim, role);
   return victim;
