@@ -334,6 +334,28 @@ describe("LeaderStatuses, when a leader has died", () => {
     expect(statuses()).toEqual(leader("node1"));
   });
 
+  test("keeps its object while the successor is still deleting an earlier one", async () => {
+    const successor = start("node2", SERVICE);
+    await clock.advance(5_000);
+    const remove = api.delete.bind(api);
+    vi.spyOn(api, "delete").mockImplementationOnce(async (...args) => {
+      await sleep(clock, 500);
+      return remove(...args);
+    });
+    successor.lose(SERVICE);
+    // Its deletion starts after a second, and node1 leads only during that request.
+    await clock.advance(1_100);
+    start("node1", SERVICE);
+    await clock.advance(100);
+    await stops.pop()?.();
+    failPatches(5);
+    successor.lead(SERVICE);
+    await clock.advance(1_000);
+    expect(statuses()).toEqual(leader("node1"));
+    await clock.advance(10_000);
+    expect(statuses()).toEqual(leader("node2"));
+  });
+
   test("writes two objects at a time, and six after three seconds", async () => {
     const services = Array.from({ length: 60 }, (_, index) => `default/svc${index}`);
     const successor = await successorOf(services);
