@@ -39,7 +39,9 @@ export type Metric = keyof typeof METRICS;
 export type Report = (metric: Metric, value: number) => void;
 
 const COLUMNS: Readonly<Record<string, readonly Metric[]>> = {
+  "Moves at the start": ["startMoves"],
   "Time to settle": ["settle"],
+  "Moves while starved": ["starvedMoves"],
   "A node dies": ["failover"],
   "A quarter of the nodes die": ["quarter"],
   "Needless moves": ["needless"],
