@@ -74,7 +74,7 @@ function tableOf(results: readonly Result[]): string {
 
 function cell(figure: Figure | undefined): string {
   if (figure === undefined) return "-";
-  if (figure.gaveUp === true) return `over ${figure.value.toFixed(0)} s`;
+  if (figure.gaveUp === true) return `over ${Math.floor(figure.value)} s`;
   const outage = figure.value === 0 ? "none" : `${figure.value.toFixed(1)} s`;
   return figure.note === undefined ? outage : `${outage}, but ${figure.note}`;
 }

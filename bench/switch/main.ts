@@ -41,8 +41,8 @@ try {
 
 async function withHelm(addresses: readonly string[]): Promise<void> {
   const guide = migrationGuide(lab);
-  await measure("Helm", addresses, () => guide.run("Switch in place"));
-  await measure("Helm, the way back", addresses, () => guide.run("After a complete switch"));
+  await measure("To Herald with Helm", addresses, () => guide.run("Switch in place"));
+  await measure("Back with Helm", addresses, () => guide.run("After a complete switch"));
   guide.close();
 }
 
