@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 const HASHES: Readonly<Record<string, string>> = {
   "0.1.0": "6a5e65d8bb710aa3",
   "0.1.0+claims": "52ab9a9e241dcbaf",
+  "0.2.0": "279c68ec485c4545",
 };
 
 const cwd = import.meta.dirname;

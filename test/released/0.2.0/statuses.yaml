@@ -1,4 +1,4 @@
-# The fields of statuses that are new since the last release.
+# The fields of statuses that 0.2.0 added.
 bgpsessionstate:
   restartTimeSeconds: 4
 speakerstatus:

@@ -1,4 +1,4 @@
-# What is new since the last release, outside of the fields of statuses.
+# What 0.2.0 added, outside of the fields of statuses.
 # It has lost a replacement too, and is about to lose the next one.
 serviceWithLostReplacement:
   status:

@@ -1,4 +1,4 @@
-# The fields of messages that are new since the last release.
+# The fields of messages that 0.2.0 added.
 kube-proxy works:
   sender: a
   records: []
