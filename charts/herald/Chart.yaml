@@ -3,8 +3,8 @@ name: herald
 description: A load balancer for bare-metal Kubernetes clusters, compatible with MetalLB
 type: application
 # Both are the version in package.json. A test compares them.
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.30.0-0"
 keywords: [load-balancer, bare-metal, layer2, arp, metallb]
 maintainers:

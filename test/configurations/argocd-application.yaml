@@ -10,7 +10,7 @@ spec:
   source:
     chart: herald
     repoURL: registry.example.com/charts
-    targetRevision: 0.2.0
+    targetRevision: 0.3.0
     helm:
       releaseName: metallb
       valuesObject:
