@@ -44,6 +44,7 @@ export interface Components
     Pick<Context, "thread" | "leaders" | "speakerPods" | "pacer">,
     Pick<Reporters, "configurationState" | "statuses"> {
   readonly informers: readonly (Watcher & Pick<Informer<KubeObject>, "whenSynced">)[];
+  readonly services: Context["informers"]["services"];
   readonly speakerStatusWriters: readonly SpeakerStatusWriter[];
   readonly bgp: BgpAnnouncer;
   readonly ownNode: () => CachedNode | undefined;
@@ -111,6 +112,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     ...reconcilers,
     thread,
     informers: Object.values(context.informers),
+    services: context.informers.services,
     leaders: context.leaders,
     pacer: context.pacer,
     speakerPods: context.speakerPods,

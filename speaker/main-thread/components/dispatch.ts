@@ -2,7 +2,7 @@
 import { affects, type Change } from "../../../lib/kube/informer.ts";
 import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { isApiService } from "../../../lib/kube/strip.ts";
-import { isNotReady } from "../../../lib/placement/object-info.ts";
+import { isNotReady, serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import type { ConnectionTester } from "../connection-test/connection-tester.ts";
 import { type LeaderStatuses, serviceOf } from "../status/writers/leader-statuses.ts";
 import type { Context } from "./context.ts";
@@ -39,7 +39,13 @@ export function dispatchChanges(
   });
 
   informers.services.listen({ onChange: (change) => tester.serviceChanged(change) });
-  informers.slices.listen({ onChange: (change) => tester.endpointsChanged(change) });
+  informers.slices.listen({
+    onChange(change) {
+      // Most Services aren't load balancers, and are never tested.
+      const service = informers.services.get(serviceKeyOfSlice(change.object) ?? "");
+      if (service?.spec.type === "LoadBalancer") tester.endpointsChanged(change);
+    },
+  });
   leaders.listen({ onChange: (change) => tester.statusChanged(change) });
 
   const onConfigChange = (change: Change<CustomResource>): void => {
