@@ -128,8 +128,6 @@ export function settleMs(
   }
   if (reachability?.kind === "unreachable") {
     const { reason, isAnnounced, extent } = reachability;
-    // The node leaves its traffic to others after 15 seconds, if it can.
-    if (reason === "StaleRules") return TRANSIENT_MS;
     // A rolling update or the death of a node can fail some connections for a few seconds.
     if (reason === "SomeConnectionsFail" || extent === "uncertain") return TEST_MS;
     // Kubernetes needs a moment to add a new port to the EndpointSlices.

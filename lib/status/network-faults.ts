@@ -1,6 +1,7 @@
 /** Describes the faults that a SpeakerStatus reports, for events and for `kubectl herald`. */
 
 import type { EventBody } from "../kube/objects.ts";
+import { EXCLUDE_LABEL } from "../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
 import { seeTroubleshooting } from "./troubleshooting.ts";
@@ -107,11 +108,13 @@ export function warningOf({ reason, message, nextStep }: Fault): EventBody {
   return { type: "Warning", reason, message: `${message} ${nextStep}` };
 }
 
-/** Describes nodes whose kube-proxy says that it can't write its rules. */
+/** Describes nodes whose kube-proxy says that its rules are out of date. */
 export function describeKubeProxyFailure(nodes: readonly string[]): Fault {
   return {
     reason: "KubeProxyFails",
-    message: `kube-proxy on ${listOf(nodes, MAX_NAMES)} can't write its rules.`,
-    nextStep: "Read the log of kube-proxy there, and correct the error that it repeats.",
+    message: `kube-proxy on ${listOf(nodes, MAX_NAMES)} says that its rules are out of date.`,
+    nextStep:
+      "Read the log of kube-proxy there. If connections fail, and other nodes work, take the " +
+      `traffic off the node with the label ${EXCLUDE_LABEL}=true.`,
   };
 }

@@ -5,7 +5,7 @@ import type { StaleRulesEvidence } from "../election/vip/readiness.ts";
 import type { KubeProxyAnswer } from "../linux/probes/kube-proxy-probe.ts";
 import { StaleRulesDetector } from "./stale-rules.ts";
 
-const HEALTHY: KubeProxyAnswer = { kind: "healthy" };
+const HEALTHY: KubeProxyAnswer = { kind: "running" };
 const REFUSED: KubeProxyAnswer = { kind: "refused" };
 const SILENT: KubeProxyAnswer = { kind: "silent" };
 const FAILING: KubeProxyAnswer = { kind: "failing", families: ["IPv4"] };
@@ -14,7 +14,7 @@ const INFO = { isSynced: true, hasQuorum: true, isStopping: false, interfaces: [
 interface Speaker {
   readonly clock: FakeClock;
   /** What the speaker finds on its node. */
-  readonly node: { answer: KubeProxyAnswer; hasRules: boolean; isSynced: boolean };
+  readonly node: { answer: KubeProxyAnswer; isSynced: boolean };
   readonly rules: StaleRulesDetector;
   readonly sent: readonly ToPacketThread[];
   /** Whether this node's rules count as stale after kube-proxy was in this state for 10 s. */
@@ -24,16 +24,12 @@ interface Speaker {
 /** Starts a detector on the node named "own", whose kube-proxy gives this answer. */
 function start(answer = HEALTHY): Speaker {
   const clock = new FakeClock();
-  const node: Speaker["node"] = { answer, hasRules: true, isSynced: true };
+  const node: Speaker["node"] = { answer, isSynced: true };
   const sent: ToPacketThread[] = [];
   const rules = new StaleRulesDetector({
     node: "own",
     clock,
     askKubeProxy: async () => node.answer,
-    forwarding: {
-      apiService: { address: "10.96.0.1", port: 443 },
-      hasKubeProxy: () => node.hasRules,
-    },
     isSynced: () => node.isSynced,
     send: (message) => sent.push(message),
   });
@@ -51,7 +47,7 @@ test("the evidence ends when kube-proxy runs again, and the election is told", a
   const { sent, isStaleAfter } = start();
   expect(await isStaleAfter(REFUSED)).toBe(true);
   expect(await isStaleAfter(HEALTHY)).toBe(false);
-  expect(sent).toMatchObject([false, true, false].map((isLost) => ({ kind: "kubeProxy", isLost })));
+  expect(sent).toMatchObject([true, false].map((isLost) => ({ kind: "kubeProxy", isLost })));
 });
 
 test("a probe that can't tell neither starts nor ends the evidence", async () => {
@@ -106,44 +102,7 @@ test.each<[string, StaleRulesEvidence]>([
   expect(publish({ isSynced: true, hasLostKubeProxy: false })).toEqual([false, false, false]);
 });
 
-test.each<[string, KubeProxyAnswer, boolean, string]>([
-  ["is healthy, and has rules", HEALTHY, true, "works"],
-  ["is healthy without rules", HEALTHY, false, "unknown"],
-  ["fails in the first family", FAILING, true, "fails"],
-  ["fails in the second family", { kind: "failing", families: ["IPv6"] }, true, "unknown"],
-  ["is silent", SILENT, true, "unknown"],
-  ["is absent", REFUSED, true, "unknown"],
-])("the state of a kube-proxy that %s", async (_, answer, hasRules, state) => {
-  const { node, rules, clock } = start(answer);
-  node.hasRules = hasRules;
-  await clock.advance(10_000);
-  expect(rules.stateOf("own")).toBe(state);
-});
-
-test.each([SILENT, REFUSED, HEALTHY])(
-  "a failure outlasts $kind without rules, but not for good",
-  async (answer) => {
-    const { node, rules, clock } = start(FAILING);
-    await settle();
-    Object.assign(node, { answer, hasRules: false });
-    await clock.advance(300_000);
-    expect(rules.stateOf("own")).toBe("fails");
-    await clock.advance(100_000);
-    expect(rules.stateOf("own")).toBe("unknown");
-  },
-);
-
-test("when another node fails, this one notices its own changes within a second", async () => {
-  const { node, rules, clock } = start();
-  await settle();
-  rules.onThreadMessage({ kind: "memberInfo", node: "b", info: { ...INFO, kubeProxy: "fails" } });
-  for (const [answer, state] of [
-    [FAILING, "fails"],
-    [HEALTHY, "works"],
-  ] as const) {
-    await clock.advance(12_000);
-    node.answer = answer;
-    await clock.advance(1_000);
-    expect(rules.stateOf("own")).toBe(state);
-  }
+test("a kube-proxy that says that it fails is no evidence", async () => {
+  const { isStaleAfter } = start();
+  expect([await isStaleAfter(FAILING), await isStaleAfter(FAILING)]).toEqual([false, false]);
 });

@@ -36,6 +36,7 @@ const OF = {
   standby: `job="metallb",namespace="${namespace}",container="controller",pod="controller-2"`,
 };
 const ACTIVE = `herald_controller_active{${OF.controller}}`;
+const KUBE_PROXY_AGE = `herald_kube_proxy_failure_age_seconds{${OF.speaker1},node="node1"}`;
 const WEB = { namespace, service: "a/web" };
 
 /** Returns the name and labels of the series for a state of the Service a/web in the pool p. */
@@ -219,6 +220,13 @@ const PROBLEMS: readonly (readonly [
       "Run 'kubectl herald status' to see whether it's back, and check its power and its network",
   ],
   [
+    "HeraldKubeProxyFails",
+    { [KUBE_PROXY_AGE]: "0x20" },
+    { namespace, node: "node1" },
+    "In the last 15 minutes, kube-proxy on node1 said that its rules are out of date. " +
+      "The node keeps its traffic, so connections can fail. Read the log of kube-proxy there",
+  ],
+  [
     "HeraldAPIServerUnreachable",
     { [`herald_api_fresh{${OF.speaker1}}`]: "0x20" },
     speaker,
@@ -255,6 +263,11 @@ const excluding = (excludePools: string): object => ({
 const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: object])[] = [
   ["a Service has no pods", { [web("unreachable", "NoPods")]: "1x20" }, {}],
   ["a Service has no IP", PENDING, DOWN],
+  [
+    "kube-proxy fails, and is restarted between two scrapes",
+    { [KUBE_PROXY_AGE]: "_ _ 20+60x18" },
+    { 'HeraldKubeProxyFails node="node1"': [2, 16] },
+  ],
   ...["ConnectionRefused", "NoTargetPort"].map(
     (reason) =>
       [

@@ -40,7 +40,6 @@ export interface NodeFacts extends Pick<SimNode, "id" | "forwards" | "stopReason
   readonly isSlow: boolean;
   readonly isLossy: boolean;
   readonly isPaused: boolean;
-  /** The Node is Ready, and its kube-proxy doesn't say that it fails. */
   readonly isReady: boolean;
   readonly hasStaleRules: boolean;
 }
@@ -270,7 +269,7 @@ function factsOf(node: SimNode, { network, api, now }: Observed): NodeFacts {
     isSlow: node.isSlow || api.isLate(id) || network.links.quality !== GOOD_LINKS,
     isLossy: network.links.quality.loss > 0,
     isPaused: state === "paused",
-    isReady: api.isReady(id) && api.kubeProxyOf(id) !== "fails",
+    isReady: api.isReady(id),
     hasStaleRules: api.hasStaleRules(id),
   };
 }

@@ -17,10 +17,6 @@ const BACKUP_ROUTES: Record<BackupReason, { readonly cause: string; readonly nex
     cause: "it's NotReady, and has lost kube-proxy or the API server",
     nextStep: "Check the kubelet and kube-proxy on that node.",
   },
-  KubeProxyFails: {
-    cause: "its kube-proxy has been unable to write its rules",
-    nextStep: "If that lasts for more than 15 seconds, read the log of kube-proxy on that node.",
-  },
   Booting: {
     cause: "it has just booted, and kube-proxy has no rules yet",
     nextStep: "Wait for up to 30 seconds.",
@@ -38,7 +34,7 @@ export function backupRouteProblems({ snapshot, cluster, downNodes }: ClusterVie
     const { backupRoutes } = speakerStatusOf(object);
     const mayRun = cluster.parts.speakers.all.has(name) && !downNodes.has(name);
     if (backupRoutes === undefined || !mayRun) return [];
-    // The node already has a finding about its kube-proxy.
+    // The node already has a finding about its kube-proxy, which is the more urgent one.
     if (cluster.reports.failingKubeProxies.has(name)) return [];
     const { cause, nextStep } = Object.hasOwn(BACKUP_ROUTES, backupRoutes)
       ? BACKUP_ROUTES[backupRoutes]

@@ -29,7 +29,6 @@ const ANYWHERE: ServingEndpoints = { any: true, nodes: new Map(), terminating: n
 export function nodeReports(view: ClusterView): NodeReport[] {
   const { snapshot, services, downNodes } = view;
   const { parts } = view.cluster;
-  const { failingKubeProxies } = view.cluster.reports;
   const { speakers, config, bgp } = parts;
   const advertisements = { layer2: config.l2Advertisements, bgp: bgp.advertisements };
   const hasAdvertisements = advertisements.layer2.length + advertisements.bgp.length > 0;
@@ -55,10 +54,7 @@ export function nodeReports(view: ClusterView): NodeReport[] {
       : undefined;
     const since = downNodes.get(name);
     const whyNoSpeaker = since === undefined ? "no speaker is ready there" : "the node is down";
-    // Without a node to yield to, such a node keeps announcing.
-    const hasYielded = failingKubeProxies.has(name) && !led.has(name) && !routes.has(name);
-    const yielded = hasYielded ? "its kube-proxy can't write its rules" : undefined;
-    const obstacle = speaker === "ready" ? (blocked ?? yielded) : whyNoSpeaker;
+    const obstacle = speaker === "ready" ? blocked : whyNoSpeaker;
     return {
       name,
       ready: !isNotReady(node),

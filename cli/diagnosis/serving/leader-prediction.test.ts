@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { node, snapshotWith, speakerStatus } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { node, snapshotWith } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { rank } from "../../../lib/placement/rank.ts";
 import { viewOf } from "../view/cluster-view.ts";
 import { LeaderPrediction } from "./leader-prediction.ts";
@@ -21,11 +21,4 @@ test.each([
   const candidates = ROW.candidates.filter((each) => each.node !== failed);
   const group = { name: ROW.group, addresses: [ROW.group], candidates };
   expect(new LeaderPrediction(group, cluster).winner).toBe(expected);
-});
-
-test("a leader whose kube-proxy fails yields", () => {
-  const speakerStatuses = [speakerStatus(first, { kubeProxyFails: true })];
-  const { cluster } = viewOf(snapshotWith({ speakerStatuses }));
-  const group = { name: ROW.group, addresses: [ROW.group], candidates: ROW.candidates };
-  expect(new LeaderPrediction(group, cluster, first).winner).toBe(second);
 });

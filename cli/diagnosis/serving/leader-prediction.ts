@@ -99,18 +99,13 @@ export class LeaderPrediction {
     const assumed = Math.min(best, INTERFACE_SCORES.inSubnet * this.#vips.length);
     const priorities = running.map((candidate, index) => ({
       interfaceScore: scores[index] ?? assumed,
-      isReady: this.#countsAsReady(candidate),
+      isReady: !this.#cluster.parts.notReady.has(candidate.node),
       isLeader: false,
       ...candidate,
     }));
     const usable = priorities.filter(({ interfaceScore }) => interfaceScore > 0);
     this.#contenders = new Map(usable.map((each) => [each.node, each]));
     return this.#contenders;
-  }
-
-  #countsAsReady({ node }: Candidate): boolean {
-    const { parts, reports } = this.#cluster;
-    return !parts.notReady.has(node) && !reports.failingKubeProxies.has(node);
   }
 
   #runs({ node }: Candidate): boolean {

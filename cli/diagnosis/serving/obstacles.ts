@@ -58,7 +58,7 @@ export function describeObstacle(
         `or check it with '${shell`kubectl describe node ${node}`}'.`
       );
     case "kubeProxyFails":
-      return `${cannot("its kube-proxy can't write its rules")} Choose another node.`;
+      return `${cannot("its kube-proxy says that its rules are out of date")} Choose another node.`;
     case "noSpeaker":
       return cannot("no speaker is ready there");
     case "noInterface":

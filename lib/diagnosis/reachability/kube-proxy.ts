@@ -1,4 +1,4 @@
-/** What it means for a Service that kube-proxy on one of its nodes can't write its rules. */
+/** What it means for a Service that kube-proxy on one of its nodes calls its rules out of date. */
 import { describeKubeProxyFailure } from "../../status/network-faults.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { type Reachability, unreachable } from "./result.ts";
@@ -25,6 +25,6 @@ export function withFailingKubeProxies(
   if (result.kind === "unreachable" || !failing.some(isUsed)) {
     return { ...result, message: `${result.message} ${message}` };
   }
-  const effect = "Clients use those rules, so connections fail once the Service's pods change.";
+  const effect = "Clients use those rules, so connections can fail once the Service's pods change.";
   return { ...unreachable("StaleRules", `${message} ${effect}`, nextStep), extent: "uncertain" };
 }

@@ -18,7 +18,6 @@ export class OwnClaims {
     isSynced: false,
     hasQuorum: false,
     isStopping: false,
-    kubeProxy: "unknown",
     interfaces: [],
     macs: [],
   };

@@ -2,8 +2,7 @@
  * Decides how the condition Ready of the Nodes counts in the election. A NotReady node may still
  * forward traffic, and a move would cut its connections. So it gets no new VIP while others can.
  * But it loses its own only with evidence that its kube-proxy rules are stale, and only to a node
- * without such evidence. A node whose kube-proxy says that it fails counts as NotReady whatever
- * its Node says. Its old rules may still serve, so it loses its VIPs only to a node that works.
+ * without such evidence.
  *
  * After a recent change, a Node counts as Ready if it leads the VIP, and as NotReady if it would
  * take the VIP from a leader. So the change moves no VIP yet. Otherwise, a Node that flaps would
@@ -16,8 +15,8 @@ import type { MemberInfo } from "../messages/message.ts";
 import { READINESS_DELAY_MS } from "../timing.ts";
 import { PreemptDelay, type Role } from "./preempt-delay.ts";
 
-/** The signs from which a speaker concludes that kube-proxy's rules on its node are stale. */
-export type StaleRulesEvidence = Pick<MemberInfo, "isSynced" | "hasLostKubeProxy" | "kubeProxy">;
+/** The two signs from which a speaker concludes that kube-proxy's rules on its node are stale. */
+export type StaleRulesEvidence = Pick<MemberInfo, "isSynced" | "hasLostKubeProxy">;
 
 /**
  * Whether kube-proxy's rules on the node probably don't follow the cluster's endpoints any more,
@@ -31,8 +30,6 @@ export function hasStaleRules({ isSynced, hasLostKubeProxy }: StaleRulesEvidence
 export class Readiness {
   #notReady: ReadonlySet<string> = new Set();
   readonly #delay = new PreemptDelay<string>(READINESS_DELAY_MS);
-  /** The nodes whose kube-proxy has only just begun to work. */
-  readonly #beganToWork = new PreemptDelay<string>(READINESS_DELAY_MS);
 
   /** Whether the Node is NotReady now, however recently it became so. */
   isNotReady(node: string): boolean {
@@ -43,14 +40,7 @@ export class Readiness {
   countsAsReady(node: string, role: Role, evidence: StaleRulesEvidence): boolean {
     const isUnsettled = this.#delay.isPending(node) && role !== "backup";
     if (isUnsettled) return role === "leader";
-    if (evidence.kubeProxy === "fails") return false;
     return !this.isNotReady(node) || (role === "leader" && !hasStaleRules(evidence));
-  }
-
-  /** Whether the node's rules are better than those of a leader that doesn't count as Ready. */
-  hasBetterRules(node: string, evidence: StaleRulesEvidence, leader?: StaleRulesEvidence): boolean {
-    const hasWorked = evidence.kubeProxy === "works" && !this.#beganToWork.isPending(node);
-    return !hasStaleRules(evidence) && (leader?.kubeProxy !== "fails" || hasWorked);
   }
 
   /** Records which Nodes are NotReady now, and starts the delay for each one that has changed. */
@@ -62,7 +52,7 @@ export class Readiness {
 
   /**
    * Starts the delay when a NotReady node first shows signs of stale rules, so that a short loss of
-   * the API server moves no VIP, and when a node's kube-proxy begins or ceases to fail.
+   * the API server moves no VIP.
    */
   evidenceChanged(
     node: string,
@@ -72,9 +62,6 @@ export class Readiness {
   ): void {
     const isNew = hasStaleRules(after) && !hasStaleRules(before);
     if (isNew && this.isNotReady(node)) this.#delay.start(node, now);
-    if (before.kubeProxy === after.kubeProxy) return;
-    if (before.kubeProxy === "fails" || after.kubeProxy === "fails") this.#delay.start(node, now);
-    if (after.kubeProxy === "works") this.#beganToWork.start(node, now);
   }
 
   /**
@@ -87,6 +74,6 @@ export class Readiness {
 
   /** Ends the delays that are due, so that their changes count. Returns true if any has ended. */
   expire(now: Instant): boolean {
-    return [this.#delay, this.#beganToWork].map((delay) => delay.expire(now)).includes(true);
+    return this.#delay.expire(now);
   }
 }

@@ -27,6 +27,7 @@ import { isRunning } from "../membership/membership.ts";
 import type { MemberInfo } from "../messages/message.ts";
 import { hasAddress, interfacesAs, isInSubnet } from "./interfaces.ts";
 import type { Role } from "./preempt-delay.ts";
+import { hasStaleRules } from "./readiness.ts";
 import type { VipContext } from "./vip-context.ts";
 import type { RankOrder, Vip } from "./vip-table.ts";
 
@@ -94,8 +95,7 @@ export class VipCandidates {
     const isStarting = isInitial && member?.isDown === false && this.#isYetToPublish(node);
     if (self === undefined || !(isStarting || isRunning(member))) return false;
     // The interfaces of a starting speaker aren't known yet. They are probably like this node's.
-    const info = isStarting ? { ...own.info, kubeProxy: undefined } : this.#infoOf(node);
-    const other = this.#priorityInVacancy(node, info);
+    const other = this.#priorityInVacancy(node, isStarting ? own.info : this.#infoOf(node));
     return other !== undefined && this.#compare(other, self) < 0;
   }
 
@@ -143,13 +143,6 @@ export class VipCandidates {
     const leader = this.#priorityOf(node, "leader");
     const self = this.#priorityAgainst(leader, this.#node);
     return self !== undefined && (leader === undefined || compareSuitability(self, leader) < 0);
-  }
-
-  /** Whether this node is less suitable than `leader`, which may keep the VIP. */
-  isLessSuitableThan(leader: string): boolean {
-    const self = this.#priorityOf(this.#node, "successor");
-    const other = this.#priorityOf(leader, "leader");
-    return self !== undefined && other !== undefined && compareSuitability(self, other) > 0;
   }
 
   get #rankOrder(): RankOrder {
@@ -230,9 +223,8 @@ export class VipCandidates {
     // But nothing is worth a move to a node that has no link to the VIP's subnet either.
     if (hasLostLink && priority.interfaceScore < INTERFACE_SCORES.inSubnet) return undefined;
     // A NotReady leader yields because its kube-proxy rules are stale. Being Ready is therefore no
-    // advantage for a node whose own rules are no better.
-    const isBetter = this.#context.readiness.hasBetterRules(node, info, this.#infoOf(leader.node));
-    const isReady = priority.isReady && (leader.isReady || isBetter);
+    // advantage for a node whose own rules are stale too.
+    const isReady = priority.isReady && (leader.isReady || !hasStaleRules(info));
     const competing = { ...priority, isReady };
     // Against a node that may fail to forward too, the leader counts as Ready. Otherwise, a
     // preference would move the VIP from one broken node to another.

@@ -18,11 +18,11 @@ const lastUpdated = "2026-01-01T00:00:00Z";
 const status = { IPv4: { healthy: true }, IPv6: { healthy: false } };
 
 test.each<[number, string, KubeProxyAnswer]>([
-  [200, JSON.stringify({ lastUpdated }), { kind: "healthy" }],
-  [503, JSON.stringify({ lastUpdated }), { kind: "failing", families: ["IPv4", "IPv6"] }],
+  [200, JSON.stringify({ lastUpdated }), { kind: "running" }],
+  [503, JSON.stringify({ lastUpdated }), { kind: "running" }],
   [503, JSON.stringify({ lastUpdated, status }), { kind: "failing", families: ["IPv6"] }],
-  [503, "Service Unavailable", { kind: "other" }],
-  [404, "404 page not found", { kind: "other" }],
+  [503, "Service Unavailable", { kind: "running" }],
+  [404, "404 page not found", { kind: "running" }],
 ])("reads the answer %i %s", async (code, body, expected) => {
   const answers = await answersOf(({ url }, response) => {
     response.writeHead(url === "/livez" ? code : 400).end(body);
@@ -36,9 +36,9 @@ test("a connection that breaks is no answer", async () => {
 });
 
 test.each([
-  [200, 1, undefined, "healthy"],
-  [503, 1, 300, "other"],
-  [503, 10_000, undefined, "other"],
+  [200, 1, undefined, "running"],
+  [503, 1, 300, "running"],
+  [503, 10_000, undefined, "running"],
 ])(
   "an endless answer %i, in pieces of %i bytes, is cut off",
   async (code, bytes, ms, kind) => {

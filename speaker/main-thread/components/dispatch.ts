@@ -64,14 +64,13 @@ export function dispatchChanges(
  * `KUBERNETES_SERVICE_HOST` can't be used instead, because some users set it to the API server's
  * own address.
  */
-export function watchApiService({ options, thread, informers, staleRules }: Context): void {
+export function watchApiService({ options, thread, informers }: Context): void {
   informers.services.listen({
     onChange({ object: { metadata, spec } }) {
       if (!isApiService(metadata) || spec.clusterIP === undefined) return;
       const service = { address: spec.clusterIP, port: spec.ports?.[0]?.port ?? 443 };
       options.forwarding.apiService = service;
       thread.send({ kind: "apiService", service });
-      staleRules.probeNow();
     },
   });
 }

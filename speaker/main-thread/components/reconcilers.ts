@@ -71,7 +71,7 @@ export function createBgpAnnouncer(
     forwarding: options.forwarding,
     profile: options.profile,
     uptimeMs: options.uptimeMs,
-    rules: context.staleRules,
+    hasStaleRules: (node) => context.staleRules.isStale(node),
     hasSpeaker: (node) => context.speakerPods.has(node),
     registry: options.metrics.registry,
     pools: informers.pools,

@@ -9,6 +9,7 @@ import type { BgpAnnouncer } from "../peering/bgp-announcer.ts";
 import type { SpeakerOptions, ThreadListener } from "../speaker-options.ts";
 import { AnnouncedServices } from "../status/announced-services.ts";
 import { CountersRequest } from "../status/counters-request.ts";
+import { KubeProxyReport } from "../status/kube-proxy-report.ts";
 import { registerSpeakerMetrics } from "../status/metrics.ts";
 import { NetworkEvents } from "../status/network-events.ts";
 import { NodeFailures } from "../status/node-failures.ts";
@@ -19,10 +20,6 @@ import { nodeLabelValue } from "../status/writers/node-label.ts";
 import { SpeakerStatusWriter } from "../status/writers/speaker-status.ts";
 import { StatusObjects } from "../status/writers/status-objects.ts";
 import type { Context } from "./context.ts";
-
-const KUBE_PROXY_FAILS =
-  "kube-proxy on this node says that it can't write its rules, so this node leaves its traffic " +
-  "to nodes that work, if there are any. Read the log of kube-proxy";
 
 /** The components that write status objects and Kubernetes events. */
 export interface Reporters {
@@ -54,11 +51,7 @@ export function createReporters(context: Context): Reporters {
     onStored: (stored) => announced.restoreHistory(stored),
   });
   reports.update({ settings: settingsOf(context.options) });
-  context.staleRules.listen((state) => {
-    const fails = state === "fails";
-    reports.update({ kubeProxyFails: fails || undefined });
-    if (fails) log.warn("kubeProxyFails", { msg: KUBE_PROXY_FAILS });
-  });
+  reportKubeProxy(context, reports);
   const leaderStatuses: LeaderStatuses = new LeaderStatuses(node, statuses, clock, {
     onSoleLeader: (key) =>
       serviceEvents.nodeAssigned(key, "layer2", () => leaderStatuses.leads(key)),
@@ -178,4 +171,13 @@ export function registerMetrics(
     counters: () => counters.fetch(),
   });
   return counters;
+}
+
+function reportKubeProxy({ options, staleRules }: Context, reports: SpeakerStatusWriter): void {
+  const kubeProxy = new KubeProxyReport({
+    ...options,
+    registry: options.metrics.registry,
+    report: (status) => reports.update(status),
+  });
+  staleRules.listen((answer) => kubeProxy.onAnswer(answer));
 }

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import type { CachedNode } from "../../../lib/kube/strip.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log-fake.ts";
-import type { KubeProxyState } from "../../election/messages/message.ts";
 import { ForwardingHealth } from "./forwarding-health.ts";
 
 /** What happens to this node and to another one. Times are seconds since the speaker's start. */
@@ -16,11 +15,6 @@ interface History {
    */
   readonly ownStale?: readonly number[];
   readonly otherStale?: readonly number[];
-  /** The times at which this node's kube-proxy fails, works again, and so on. */
-  readonly ownFails?: readonly number[];
-  readonly otherFails?: readonly number[];
-  /** What the other node says while its kube-proxy doesn't fail. By default, that it works. */
-  readonly otherState?: KubeProxyState;
   readonly bootedAt?: number;
   readonly kubeProxyAt?: number;
 }
@@ -32,8 +26,6 @@ interface History {
 async function changesIn(history: History): Promise<number[]> {
   const { own = [], other = [], ownStale = [0], otherStale = [] } = history;
   const { bootedAt = -3600, kubeProxyAt = 0 } = history;
-  const { ownFails = [], otherFails = [], otherState = "works" } = history;
-  let onState: ((state: KubeProxyState) => void) | undefined;
   const clock = new FakeClock();
   const start = clock.now();
   const seconds = (): number => (clock.now() - start) / 1000;
@@ -55,21 +47,13 @@ async function changesIn(history: History): Promise<number[]> {
     forwarding: { hasKubeProxy: () => seconds() >= kubeProxyAt },
     uptimeMs: -bootedAt * 1000,
     advertises: (node) => node !== "third",
-    rules: {
-      isStale: (node) => isOn(node === "own" ? ownStale : otherStale),
-      stateOf(node) {
-        if (isOn(node === "own" ? ownFails : otherFails)) return "fails";
-        return node === "own" ? "works" : otherState;
-      },
-      listen: (listener) => (onState = listener),
-    },
+    hasStaleRules: (node) => isOn(node === "own" ? ownStale : otherStale),
     onChange: () => changes.push(seconds()),
   });
   health.start();
   for (let second = 1; second < 120; second++) {
     await clock.advance(1000);
     if (own.includes(second)) health.nodeChanged(nodeOf("own", own));
-    if (ownFails.includes(second)) onState?.(isOn(ownFails) ? "fails" : "works");
     expect(health.reason !== undefined).toBe(changes.length % 2 === 1);
   }
   return changes;
@@ -81,13 +65,6 @@ test.each<[string, History, number[]]>([
   ["from 15 s after another Node is Ready", { own: [10], other: [0, 40] }, [55]],
   ["without a break if it's Ready for a moment", { own: [10, 40, 41] }, [25]],
   ["without a break if the others fail too", { own: [10], other: [40], otherStale: [40] }, [25]],
-  [
-    "from 15 s after kube-proxy fails, until it has worked as long",
-    { ownFails: [10, 60] },
-    [25, 75],
-  ],
-  ["from 15 s after another kube-proxy works", { ownFails: [10], otherFails: [0, 40] }, [55]],
-  ["at once if kube-proxy fails when the speaker starts", { ownFails: [0] }, [0]],
   ["after a boot, until kube-proxy has rules", { bootedAt: -60, kubeProxyAt: 10 }, [0, 10]],
   ["for 30 s after a boot without kube-proxy", { bootedAt: -60, kubeProxyAt: Infinity }, [0, 30]],
 ])("a node sends backup routes %s", async (_, history, changes) => {
@@ -98,9 +75,6 @@ test.each<[string, History]>([
   ["it's NotReady, and its rules are current", { own: [10, 90], ownStale: [] }],
   ["its rules are stale, and it's Ready", {}],
   ["all lose the API server", { own: [10], ownStale: [30, 70], otherStale: [32, 60] }],
-  ["kube-proxy fails and recovers everywhere", { ownFails: [10, 72], otherFails: [22, 60] }],
-  ["kube-proxy fails, and no other is known to work", { ownFails: [10], otherState: "unknown" }],
-  ["it's NotReady, and the other kube-proxy fails", { own: [10], otherFails: [0] }],
   ["its Node flaps", { own: [10, 24, 26, 40, 42, 56] }],
   ["all Nodes are NotReady, and it's the first and the last", { own: [10, 90], other: [20, 80] }],
   ["kube-proxy is faster in a boot", { bootedAt: -60 }],

@@ -1,8 +1,7 @@
-/** What the speakers do while kube-proxy says that it can't write its rules. */
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+/** What the speakers do while kube-proxy says that its rules are out of date. */
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { services, speakerStatuses } from "../../../lib/kube/objects.ts";
 import { speakerStatusOf } from "../../../lib/status/speaker-status.ts";
-import { STOP_MS } from "../../both-threads/stop-times.ts";
 import { startBgpCluster, stopCluster } from "./bgp-cluster-fake.ts";
 import type { Cluster } from "./cluster-fake.ts";
 
@@ -28,43 +27,11 @@ async function reportedLater(): Promise<unknown[]> {
   return [kubeProxyFails, backupRoutes];
 }
 
-/** Tells the speaker of node1 that kube-proxy works on node2. */
-function hearNode2(): void {
+test("the node says so, and keeps its routes and its VIPs", async () => {
+  const told = cluster.threads.get("node1")?.told ?? expect.unreachable();
   const info = { isSynced: true, hasQuorum: true, isStopping: false, interfaces: [], macs: [] };
-  cluster.threads
-    .get("node1")
-    ?.tell({ kind: "memberInfo", node: "node2", info: { ...info, kubeProxy: "works" } });
-}
-
-test("the node says so, and keeps its routes while no other is known to work", async () => {
+  cluster.threads.get("node1")?.tell({ kind: "memberInfo", node: "node2", info });
+  await reportedLater();
   expect(await reportedLater()).toEqual([true, undefined]);
-  const told = cluster.threads.get("node1")?.told;
-  expect(told).toContainEqual({ kind: "kubeProxy", isLost: false, state: "fails" });
-});
-
-test("the node sends backup routes beside one that works, until its repair", async () => {
-  hearNode2();
-  expect(await reportedLater()).toEqual([true, "KubeProxyFails"]);
-  cluster.kubeProxies.clear();
-  // The fake API server keeps the fields that an apply leaves out, so look at the request.
-  const patch = vi.spyOn(cluster.api, "patch");
-  await cluster.clock.advance(30_000);
-  const last = patch.mock.calls.findLast(([type]) => type === speakerStatuses)?.[2];
-  expect(last).toMatchObject({ status: { kubeProxyFails: undefined, backupRoutes: undefined } });
-});
-
-test.each([
-  ["backup routes, if it soon hears of a node that works", true],
-  ["usual routes, if it doesn't", false],
-])("the node's next speaker replaces the kept routes only with %s", async (_, hears) => {
-  const { clock, router, speakers } = cluster;
-  const attributes = (): unknown => router.connections[1]?.attributes.get("172.20.255.200/32");
-  const usual = attributes();
-  await Promise.all([speakers.get("node1")?.stop(), clock.advance(STOP_MS)]);
-  const sent = new Set<unknown>();
-  for (let ms = 50; ms <= 1_500; ms += 50) clock.after(ms, () => sent.add(attributes()));
-  if (hears) clock.after(200, hearNode2);
-  await cluster.start("node1");
-  sent.delete(undefined);
-  expect([...sent].map((each) => each !== usual)).toEqual([hears]);
+  expect(told.filter(({ kind }) => kind === "kubeProxy")).toEqual([]);
 });

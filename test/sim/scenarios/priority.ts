@@ -16,7 +16,7 @@ interface OneVip {
   readonly third: NodeId;
 }
 
-export function oneVip(...[seed, elector]: Parameters<Scenario["run"]>): OneVip {
+function oneVip(...[seed, elector]: Parameters<Scenario["run"]>): OneVip {
   const fixture = new Fixture({ seed, nodes: 3, groups: 1, elector });
   const leader = fixture.anyLeader();
   fixture.cluster.fault("order", "preferences or readiness change");
