@@ -4,7 +4,7 @@ import type { BgpContext, ServiceWithEndpoints } from "../../../lib/placement/bg
 
 /** The inputs for this node's BGP routes: the pools, the Node, and the Services. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {
-  /** The keys of all Services, or none while the Node is deleted. */
+  /** The keys of all load balancers, or none while the Node is deleted. */
   serviceKeys(): readonly string[];
   /** The Service with this key, if it's a load balancer. Undefined while the Node is deleted. */
   service(key: string): ServiceWithEndpoints | undefined;

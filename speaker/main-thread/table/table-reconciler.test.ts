@@ -91,6 +91,32 @@ test.each<[string, Service["spec"], string[]]>([
   expect(reconciled).toEqual(expected);
 });
 
+test.each([
+  ["LoadBalancer", [KEY]],
+  ["ClusterIP", []],
+] as const)("a change of a Node visits only load balancers: %s", async (type, expected) => {
+  let forBgp: readonly string[] | undefined;
+  const forLayer2 = await reconciledAfter(serviceWith({ type }), 1, (reconciler) => {
+    const previous = { metadata: { name: "node1" } };
+    const object = { metadata: { name: "node1", labels: { zone: "x" } } };
+    reconciler.nodeChanged({ kind: "updated", object, previous });
+    forBgp = reconciler.view()?.serviceKeys();
+  });
+  expect({ forLayer2, forBgp }).toEqual({ forLayer2: expected, forBgp: expected });
+});
+
+test.each([
+  ["node1", [KEY]],
+  ["node2", []],
+])("only a new address of the own Node counts, for BGP: %s", async (name, expected) => {
+  const reconciled = await reconciledAfter(serviceWith(), 1, (reconciler) => {
+    const previous = { metadata: { name } };
+    const status = { addresses: [{ type: "InternalIP", address: "10.0.0.9" }] };
+    reconciler.nodeChanged({ kind: "updated", object: { ...previous, status }, previous });
+  });
+  expect(reconciled).toEqual(expected);
+});
+
 test.each([true, false])("a pod that is replaced counts once (ready: %s)", async (ready) => {
   const failing = { ready: false, serving: false };
   const terminating = { ready: false, serving: true };
