@@ -5,6 +5,7 @@
  * node fails.
  */
 import { isDeepStrictEqual } from "node:util";
+import { backoffMs } from "../../lib/kube/backoff.ts";
 import { configurationStates } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -23,7 +24,8 @@ import { listOptional, listOwnPods } from "./workloads.ts";
 /**
  * Time until the next check (milliseconds). The check mostly depends on settings of the cluster,
  * which seldom change, so it can be rare once it has passed. `soon` decides how soon a warning
- * appears, and how soon it ends after a fix.
+ * appears, and how soon a new one ends after a fix. Each check lists all Nodes, so a failure that
+ * lasts is checked less often, as `backoffMs` says.
  */
 const INTERVAL_MS = { rare: 3_600_000, soon: 30_000 } as const;
 /**
@@ -44,6 +46,8 @@ export class SlowRecoveryCheck {
   readonly #options: SlowRecoveryCheckOptions;
   /** Checks that have failed in a row. */
   #failures = 0;
+  /** When the first of them ran (monotonic milliseconds). */
+  #failingSince = 0;
   #isFirst = true;
   #logged: SlowRecoveryCause | undefined;
 
@@ -66,14 +70,17 @@ export class SlowRecoveryCheck {
   async #check(): Promise<WorkResult> {
     const cause = await findSlowRecoveryCause(this.#options);
     const hasPassed = cause === undefined;
+    const now = this.#options.clock.now();
     this.#failures = hasPassed ? 0 : this.#failures + 1;
+    if (this.#failures <= 1) this.#failingSince = now;
     if (hasPassed || this.#failures >= FAILURES_TO_WARN) {
       this.#log(cause);
       await this.#publish(cause);
     }
+    const soonMs = backoffMs({ lastedMs: now - this.#failingSince, shortestMs: INTERVAL_MS.soon });
     // The first check can pass too early: kube-router, as in k3s, applies NetworkPolicies only
     // about a second after a pod has started.
-    const ms = hasPassed && !this.#isFirst ? INTERVAL_MS.rare : INTERVAL_MS.soon;
+    const ms = hasPassed && !this.#isFirst ? INTERVAL_MS.rare : soonMs;
     this.#isFirst = false;
     return { kind: "retryAfter", ms };
   }

@@ -193,16 +193,30 @@ test.each<[string, Setup]>([
   expect([await fixture.doctorAfter(60_000), fixture.events]).toEqual(["", []]);
 });
 
-test("a warning comes once, after a minute, and ends within 30 s after its cause", async () => {
+test("a warning comes once, after a minute, and ends within 45 s after its cause", async () => {
   const fixture = new Fixture({ closed: [2] });
   expect(await fixture.doctorAfter(59_000)).toBe("");
   expect(await fixture.doctorAfter(541_000)).not.toBe("");
   fixture.closed = [];
-  expect(await fixture.doctorAfter(30_000)).toBe("");
+  expect(await fixture.doctorAfter(45_000)).toBe("");
 
   fixture.closed = [2];
-  expect(await fixture.doctorAfter(HOUR_MS + 59_000)).toBe("");
+  expect(await fixture.doctorAfter(HOUR_MS)).toBe("");
   expect([fixture.writes, fixture.events]).toEqual([2, ["slowRecovery", "slowRecoveryEnded"]]);
+});
+
+test("an old fault is checked every 15 minutes, and a new one soon again", async () => {
+  const fixture = new Fixture({ closed: [2] });
+  const checks = (): number => fixture.probed.filter((node) => node === 2).length;
+  await fixture.clock.advance(24 * HOUR_MS);
+  const onFirstDay = checks();
+  expect(await fixture.doctorAfter(24 * HOUR_MS)).not.toBe("");
+  expect(checks() - onFirstDay).toBe(96);
+
+  fixture.closed = [];
+  expect(await fixture.doctorAfter(HOUR_MS / 4)).toBe("");
+  fixture.closed = [2];
+  expect(await fixture.doctorAfter(HOUR_MS + 60_000)).not.toBe("");
 });
 
 test("doctor and the log name the next cause when the first one is fixed", async () => {
