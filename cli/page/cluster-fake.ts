@@ -105,7 +105,7 @@ function reportOfFailover(
   const services = taken.map(({ name }) => `default/${name}`);
   return speakerStatus(reporter, {
     downNodes: [{ node: from, since: at }],
-    moves: [{ at, from, reason: "LeaderDead", services }],
+    moves: [{ at, from, reason: "LeaderDead", isCurrent: true, services }],
   });
 }
 

@@ -461,7 +461,7 @@ describe("a VIP without a leader", () => {
   test("has the leader of a reported move, while its status names the dead node", async () => {
     const { client } = await beginWithLeader();
     const at = "2026-01-01T12:00:00Z";
-    const moves = [{ at, from: "node1", reason: "LeaderDead", services: ["default/web"] }];
+    const moves = [{ at, reason: "LeaderDead", isCurrent: true, services: ["default/web"] }];
     client.remove(pods, { namespace, name: "speaker-node1" });
     client.put(speakerStatuses, speakerStatus("node2", { moves }));
     await fixture.pass(60_000);

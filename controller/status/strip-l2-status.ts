@@ -11,7 +11,7 @@ const ANY_TESTER = "Another node";
 /** Reduces a ServiceL2Status to the fields that the condition metallb.io/Announced needs. Pure. */
 export function stripL2Status({ metadata, status }: CustomResource): CustomResource {
   const { name, namespace = "", uid = "", resourceVersion = "" } = metadata;
-  const { serviceNamespace, serviceName, node, since, test } = fieldsOf(status);
+  const { serviceNamespace, serviceName, node, since, interfaces, test } = fieldsOf(status);
   const fields = fieldsOf(test);
   return {
     metadata: { name, namespace, uid, resourceVersion },
@@ -20,6 +20,7 @@ export function stripL2Status({ metadata, status }: CustomResource): CustomResou
       serviceName,
       node,
       since,
+      interfaces,
       test: fields["result"] === "Connected" ? { ...fields, from: ANY_TESTER } : test,
     },
   };

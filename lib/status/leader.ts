@@ -37,37 +37,44 @@ export function leaderAmong<T extends L2StatusFields>(
 }
 
 /**
- * Returns a function that brings the ServiceL2Statuses of one Service up to date. A speaker reports
- * all its moves in one write, but needs several requests for each status. So while the statuses
- * name only nodes that are away, a later move to another node stands in for them.
+ * Returns a function that brings the ServiceL2Statuses of one Service ("namespace/name") up to
+ * date. A speaker reports all its moves in one write, but needs several requests for each status.
+ * So a move stands in for a missing status while its speaker says that it still leads.
+ *
+ * Such a speaker also displaces the statuses of other nodes, whatever their clocks say, unless more
+ * speakers reach one of those nodes. Of two such speakers, the one that has its status wins,
+ * because a leader deletes the status of a node that can no longer withdraw its word.
  *
  * @param ready the nodes whose speaker is ready
  */
 export function statusUpdaterOf(
   speakerStatuses: readonly CustomResource[],
   ready: ReadonlySet<string>,
-): (statuses: readonly LeaderStatus[]) => readonly LeaderStatus[] {
-  const countUnreachableReports = unreachableReportCounterOf(speakerStatuses, ready);
-  const isAway = (node: string): boolean => !ready.has(node) || countUnreachableReports(node) > 0;
-  const moves = speakerStatuses.flatMap((object) =>
-    (speakerStatusOf(object).moves ?? []).map((move) => ({ ...move, node: object.metadata.name })),
-  );
-  const latest = new Map(
-    moves
-      .sort((a, b) => compareText(a.at, b.at))
-      .flatMap((move) => move.services.map((service) => [service, move] as const)),
-  );
-  return (statuses) => {
-    const service = statuses[0]?.service ?? "";
-    const move = latest.get(service);
-    if (move === undefined || !ready.has(move.node)) return statuses;
-    const { node, at, reason } = move;
-    const lags = statuses.every(
-      (each) => each.node !== node && isAway(each.node) && (each.since ?? "") <= at,
-    );
-    const unknown = { mac: undefined, interfaces: [], test: undefined };
-    return lags ? [...statuses, { service, node, since: at, reason, ...unknown }] : statuses;
+): (service: string, statuses: readonly LeaderStatus[]) => readonly LeaderStatus[] {
+  const countReports = unreachableReportCounterOf(speakerStatuses, ready);
+  const current = speakerStatuses.filter(({ metadata }) => ready.has(metadata.name));
+  const standIns = Map.groupBy(current.flatMap(standInsOf), ({ service }) => service);
+  return (service, statuses) => {
+    const statusOf = (node: string): LeaderStatus | undefined =>
+      statuses.find((each) => each.node === node);
+    const doubtsAbout = (node: string): number =>
+      2 * countReports(node) + Number(statusOf(node) === undefined);
+    const move = leaderAmong(standIns.get(service) ?? [], doubtsAbout);
+    if (move === undefined) return statuses;
+    const closer = statuses.filter(({ node }) => countReports(node) < countReports(move.node));
+    return [statusOf(move.node) ?? move, ...closer];
   };
+}
+
+/** A status for each Service that has moved to the speaker, and that it still leads. */
+function standInsOf(object: CustomResource): LeaderStatus[] {
+  const { moves = [] } = speakerStatusOf(object);
+  const common = { node: object.metadata.name, mac: undefined, interfaces: [], test: undefined };
+  return moves
+    .filter(({ isCurrent }) => isCurrent === true)
+    .flatMap(({ services, at, reason }) =>
+      services.map((service) => ({ ...common, service, since: at, reason })),
+    );
 }
 
 /** The nodes that a SpeakerStatus reports as down or unreachable. */

@@ -127,3 +127,18 @@ test.each([
 ])("finds nothing for %s", (_, changes) => {
   expect(textsOf(changes).findings).toEqual([]);
 });
+
+test("a test through the interfaces of a former advertisement is no problem", () => {
+  const stale = l2Status("web", "node1", "FirstInRank", "NoHost");
+  const status = { ...Object(stale.status), interfaces: [{ name: "pods" }] };
+  const stateWith = (spec: object): unknown => {
+    const changes = {
+      l2Advertisements: [resource("lan", spec)],
+      l2Statuses: [{ ...stale, status }],
+    };
+    return reportOf(viewOf(snapshotWith(changes))).services[0]?.state;
+  };
+  expect(stateWith({ interfaces: ["pods"] })).toBe("unreachable");
+  expect(stateWith({ interfaces: ["eth0"] })).toBe("untested");
+  expect(stateWith({})).toBe("untested");
+});

@@ -242,9 +242,10 @@ function leaderStatusesOf(
   };
   const update = statusUpdaterOf(speakerStatuses, nodes.speakers.ready);
   const byService = Map.groupBy(l2Statuses.map(leaderStatus), ({ service }) => service);
-  const leaders = [...byService.values()].flatMap(
-    (each) => leaderAmong(update(each).filter(counts), countUnreachableReports) ?? [],
-  );
+  const leaders = [...new Set([...byService.keys(), ...servicesByKey.keys()])].flatMap((key) => {
+    const statuses = update(key, byService.get(key) ?? []);
+    return leaderAmong(statuses.filter(counts), countUnreachableReports) ?? [];
+  });
   return new Map(leaders.map((status) => [status.service, status]));
 }
 

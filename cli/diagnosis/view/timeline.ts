@@ -5,6 +5,7 @@ import { describeMove } from "../../../lib/status/leader-reasons.ts";
 import type { LeaderStatus } from "../../../lib/status/parse-statuses.ts";
 import {
   type LeaderChange,
+  leaderChangeOf,
   MAX_REPORTS,
   speakerStatusOf,
 } from "../../../lib/status/speaker-status.ts";
@@ -31,9 +32,9 @@ export function movesOf(
   const entries = statuses.flatMap((object) => {
     const { moves = [] } = speakerStatusOf(object);
     const isFull = moves.flatMap(({ services }) => services).length >= MAX_REPORTS;
-    return moves.flatMap(({ services, ...change }, index) =>
-      services.map((service) => ({
-        ...entryOf(service, object.metadata.name, change),
+    return moves.flatMap((move, index) =>
+      move.services.map((service) => ({
+        ...entryOf(service, object.metadata.name, leaderChangeOf(move)),
         ...(isFull && index === 0 && { isAtLimit: true as const }),
       })),
     );

@@ -65,6 +65,18 @@ export function explainWrongInterface(
   };
 }
 
+/**
+ * Whether the leader's status still has the interfaces of a former advertisement, so that its test
+ * result is about to be replaced.
+ */
+export function hasFormerInterfaces(
+  { info, leader: { node, interfaces } }: ServiceWithLeader,
+  cluster: ClusterInfo,
+): boolean {
+  const allowed = limitingAdvertisements(node, info, cluster).flatMap((each) => each.interfaces);
+  return interfaces.some((name) => !allowed.includes(name));
+}
+
 /** Finds an address that the leader can't announce, although it announces the other one. */
 export function missingAddressOf(
   { info, leader: { node, test } }: ServiceWithLeader,

@@ -275,7 +275,7 @@ describe("Speaker and the other speakers", () => {
     await clock.advance(5_000);
     const services = moving.map((address) => `default/s${addresses.indexOf(address)}`);
     expect(reported()).toMatchObject({
-      moves: [{ from: "node2", reason: "LeaderDead", services }],
+      moves: [{ from: "node2", reason: "LeaderDead", isCurrent: true, services }],
     });
     expect(writes() - before).toBe(2);
     const moved = `s${addresses.indexOf(moving[0] ?? "")}`;
@@ -286,6 +286,12 @@ describe("Speaker and the other speakers", () => {
       );
     expect(said.map(({ message }) => message)).toEqual([
       'announcing from node "node1" with protocol "layer2"',
+    ]);
+
+    for (const address of moving) thread?.tell({ kind: "lost", address, reason: "HandedOver" });
+    await clock.advance(5_000);
+    expect(Object(reported()).moves).toEqual([
+      { at: expect.any(String), from: "node2", reason: "LeaderDead", services },
     ]);
   });
 

@@ -1,6 +1,7 @@
 /** The latest moves of VIPs to this node, as `moves` of its SpeakerStatus. */
 import {
   type LeaderChange,
+  leaderChangeOf,
   MAX_REPORTS,
   type ServiceMoves,
 } from "../../../../lib/status/speaker-status.ts";
@@ -28,19 +29,32 @@ export class MoveHistory {
     if (moves.length > MAX_REPORTS) moves.shift();
   }
 
+  /** Whether the history has a move of the Service. */
+  has(service: string): boolean {
+    return this.#moves.some((move) => move.service === service);
+  }
+
   /** Puts the history of an earlier process before the moves that were added so far. */
   restore(stored: readonly ServiceMoves[]): void {
-    const earlier = stored.flatMap(({ services, ...change }) =>
-      services.map((service) => ({ service, change })),
+    const earlier = stored.flatMap((move) =>
+      move.services.map((service) => ({ service, change: leaderChangeOf(move) })),
     );
     const all = [...earlier.slice(-MAX_REPORTS), ...this.#moves.splice(0)];
     for (const { service, change } of all) this.add(service, change);
   }
 
-  /** The history, in which Services that have moved together share one entry. */
-  list(): ServiceMoves[] {
+  /**
+   * The history, in which Services that have moved together share one entry.
+   *
+   * @param leads whether this node leads a Service now
+   */
+  list(leads: (service: string) => boolean): ServiceMoves[] {
     const groups = new Map<string, LeaderChange & { readonly services: string[] }>();
-    for (const { service, change } of this.#moves) {
+    const latest = new Map(this.#moves.map((move) => [move.service, move]));
+    for (const move of this.#moves) {
+      const { service } = move;
+      const isCurrent = latest.get(service) === move && leads(service);
+      const change = { ...move.change, ...(isCurrent && { isCurrent }) };
       const key = JSON.stringify(change);
       const group = groups.get(key) ?? { ...change, services: [] };
       group.services.push(service);

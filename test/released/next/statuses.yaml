@@ -1,0 +1,7 @@
+# The fields of statuses that are new since the last release.
+speakerstatus:
+  moves:
+    - at: "2026-01-01T00:00:00Z"
+      reason: LeaderDead
+      isCurrent: true
+      services: [default/web]
