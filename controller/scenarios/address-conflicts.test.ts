@@ -3,7 +3,7 @@ import { gainedAddressOf } from "../../lib/config/service-conditions.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { pods, services, speakerStatuses } from "../../lib/kube/objects.ts";
 import { WRITER_LABEL } from "../../lib/status/speaker-status.ts";
-import { DUAL_STACK, NAMESPACE, World } from "./world-fake.ts";
+import { DUAL_STACK, IPV6_ONLY, NAMESPACE, World } from "./world-fake.ts";
 
 const MAC = "02:00:00:00:00:09";
 
@@ -56,6 +56,17 @@ test("moves a new Service to the next address after a conflict, and reports it",
   world.service("b");
   await world.settle();
   expect(world.ip("b")).toBe("10.0.0.3");
+});
+
+test("a new Service that keeps another machine's IP takes one that becomes free", async () => {
+  const world = await cluster("old", "a");
+  world.pool("p", ["10.0.0.1-10.0.0.2"]);
+  await world.settle(2_000);
+  await conflict(world, "a");
+  expect(world.ip("a")).toBe("10.0.0.2");
+  world.drop("old");
+  await world.settle();
+  expect(world.ip("a")).toBe("10.0.0.1");
 });
 
 test("never moves a Service that a node has announced, also after a restart", async () => {
@@ -213,6 +224,17 @@ describe("the address that an announced Service gains", () => {
     await conflict(world, "a", { address: "fd00::1" });
     expect(world.ip("a")).toBe(`10.0.0.1,${expected}`);
     expect(gainedAddressOf(world.get("a"))).toBe(expected);
+  });
+
+  test("is replaced as soon as another becomes free", async () => {
+    const world = await gaining(undefined, "fd00::1-fd00::2");
+    world.service("other", { spec: IPV6_ONLY });
+    await world.settle(2_000);
+    await conflict(world, "a", { address: "fd00::1" });
+    expect(world.ip("a")).toBe("10.0.0.1,fd00::1");
+    world.drop("other");
+    await world.settle();
+    expect(world.ip("a")).toBe("10.0.0.1,fd00::2");
   });
 
   test("stays apart from the first if the pool has no other", async () => {

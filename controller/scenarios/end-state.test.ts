@@ -39,6 +39,7 @@ import {
   mistakeHistory,
   PLAIN,
   refusalHistory,
+  shortageHistory,
   type Step,
   step,
 } from "../../test/controller/sequence-steps.ts";
@@ -67,6 +68,18 @@ test("no IP has two owners while Services get their IPs back, despite failures",
 
 test("a Service whose status is refused holds only the IPs of its last two requests", async () => {
   await fc.assert(fc.asyncProperty(refusalHistory, assertConverges), histories(30));
+});
+
+test("no conflict and no deletion leaves work for the resync", async () => {
+  await fc.assert(
+    fc.asyncProperty(shortageHistory, async (steps) => {
+      const fixture = await SequenceCluster.begin();
+      for (const each of steps) await fixture.perform(each);
+      await fixture.finish();
+      expect(await fixture.resync(10_000)).toStrictEqual([]);
+    }),
+    histories(300),
+  );
 });
 
 test("conditions, tables, routes, and status objects are as after a restart", async () => {

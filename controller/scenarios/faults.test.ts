@@ -32,6 +32,16 @@ describe("restart and takeover", () => {
   });
 });
 
+test("the status of a pool is written again after a 404 of a starting API server", async () => {
+  const world = oneAddress();
+  await world.lead();
+  const error = new KubeError({ code: 404, reason: "NotFound", message: "no such resource" });
+  world.client.failNext({ verb: "patch", plural: "ipaddresspools", error });
+  world.service("a");
+  await world.settle();
+  expect(world.poolStatus("p").assignedIPv4).toBe(1);
+});
+
 test("notices watches that hang, says so in a metric, and opens them again", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.0/24"]);

@@ -216,6 +216,17 @@ test.each([
   },
 );
 
+test("the record of a Service that is deleted without an IP is stored at once", async () => {
+  const world = new Cluster(false);
+  world.service("shop", { ingress: ["10.0.0.5"] });
+  await world.lan(RANGE);
+  await world.lan(RANGE, { serviceAllocation: { namespaces: ["defualt"] } });
+  expect(world.ip("shop")).toBeUndefined();
+  await drop(world, "shop");
+  await world.withoutController(() => world.pool("lan", [RANGE]));
+  expect(await create(world, { shop: {} })).toEqual(["10.0.0.5"]);
+});
+
 test("malformed records are ignored", async () => {
   const world = new Cluster(false);
   const valid = { service: "default/shop", addresses: ["10.0.0.5"], until: "2999-01-01T00:00:00Z" };

@@ -34,12 +34,14 @@ export class AllocatorState {
    */
   readonly newlyAssigned = new Map<string, readonly IpAddress[]>();
   readonly avoided = new AvoidedAddresses();
-  readonly remembered = new RememberedAddresses((address) =>
-    this.pools.rangeOf(address)?.reconsider(address.value),
-  );
+  readonly remembered: RememberedAddresses;
 
   constructor(onChange: (address: IpAddress) => void) {
     this.usage = new AddressUsage(onChange);
+    this.remembered = new RememberedAddresses({
+      onAdd: onChange,
+      onForget: (address) => this.pools.rangeOf(address)?.reconsider(address.value),
+    });
   }
 
   /** How many Services may need an address of this pool, because theirs is in no pool any more. */
@@ -55,6 +57,11 @@ export class AllocatorState {
     return this.usedElsewhere
       .usersOf(address)
       .find((user) => user !== service && !this.usage.on(address).isAllocatedTo(user));
+  }
+
+  /** Whether a node or another machine has the address. */
+  isOfOtherHost(address: IpAddress): boolean {
+    return this.avoided.has(address) || this.nodeWith(address) !== undefined;
   }
 
   /** The name of a node that has the address itself. */

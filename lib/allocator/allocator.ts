@@ -40,7 +40,8 @@ export class Allocator {
   /**
    * Creates an allocator without pools.
    *
-   * @param onChange Called when the users of an address change. It must not modify the allocator.
+   * @param onChange Called when the users of an address change, or it's remembered for a Service
+   *   that has left. It must not modify the allocator.
    */
   constructor(onChange: (address: IpAddress) => void = () => {}) {
     this.#state = new AllocatorState(onChange);
@@ -233,6 +234,11 @@ export class Allocator {
   /** The name of a node that has the address itself. */
   nodeWith(address: IpAddress): string | undefined {
     return this.#state.nodeWith(address);
+  }
+
+  /** Whether a node or another machine has the address. */
+  isOfOtherHost(address: IpAddress): boolean {
+    return this.#state.isOfOtherHost(address);
   }
 
   /** Why the Service can't have the address, in sentences. Undefined if nothing is in the way. */

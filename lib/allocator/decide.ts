@@ -152,18 +152,17 @@ function replaceUnchecked(
   request: AllocationRequest,
   unchecked: IpAddress | undefined,
 ): Allocation | undefined {
-  const isUsed = (address: IpAddress): boolean =>
-    state.avoided.has(address) || state.nodeWith(address) !== undefined;
   const { addresses: current = [] } = state.allocations.get(request.service) ?? {};
   if (unchecked === undefined || !includesAddress(current, unchecked)) return undefined;
   const isNew = areNew(state, request, [unchecked]);
-  if (!(isNew ? isUsed(unchecked) : state.avoided.isConfirmed(unchecked))) return undefined;
+  const isUsed = isNew ? state.isOfOtherHost(unchecked) : state.avoided.isConfirmed(unchecked);
+  if (!isUsed) return undefined;
   const kept = current.filter(({ family }) => family !== unchecked.family);
   if (!request.addresses.every((address) => includesAddress(kept, address))) return undefined;
   const found = new AddressSearch(state, { ...request, addresses: kept }, { isNew: true }).find();
   if ("reason" in found) return undefined;
   const other = found.addresses.find(({ family }) => family === unchecked.family);
-  if (other === undefined || isUsed(other)) return undefined;
+  if (other === undefined || state.isOfOtherHost(other)) return undefined;
   return {
     ...found,
     addresses: current.map((each) => (includesAddress(kept, each) ? each : other)),

@@ -19,15 +19,18 @@ export interface LeftAllocation {
   readonly until: number;
 }
 
+/** Called for each address of a record that is added, or forgotten. */
+type RecordListeners = Readonly<Record<"onAdd" | "onForget", (address: IpAddress) => void>>;
+
 /** The newest records of what Services have left, with an index by address. */
 export class RememberedAddresses {
   /** By Service, the oldest first. */
   readonly #records = new Map<string, LeftAllocation>();
   readonly #index = new AddressIndex();
-  readonly #onForget: (address: IpAddress) => void;
+  readonly #listeners: RecordListeners;
 
-  constructor(onForget: (address: IpAddress) => void) {
-    this.#onForget = onForget;
+  constructor(listeners: RecordListeners) {
+    this.#listeners = listeners;
   }
 
   /** Adds the newest record. If there are too many, the oldest is forgotten. */
@@ -35,13 +38,14 @@ export class RememberedAddresses {
     this.forget(record.service);
     this.#records.set(record.service, record);
     this.#index.replace(record.service, record.addresses);
+    for (const address of record.addresses) this.#listeners.onAdd(address);
     const [oldest] = this.#records.keys();
     if (this.#records.size > MAX_RECORDS && oldest !== undefined) this.forget(oldest);
   }
 
   forget(service: string): void {
     if (!this.#records.delete(service)) return;
-    for (const address of this.#index.replace(service, [])) this.#onForget(address);
+    for (const address of this.#index.replace(service, [])) this.#listeners.onForget(address);
   }
 
   /** Removes an address from all records. They keep their other address, and their position. */

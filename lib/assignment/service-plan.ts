@@ -106,9 +106,8 @@ export function decideService(
   });
   const hasAll = decision.allocation?.addresses.length === parsed.request.families.length;
   const isUnmet = parsed.kind === "wanted" && (decision.refusal !== undefined || !hasAll);
-  const hasLastResort =
-    isReplaceable &&
-    decision.allocation?.addresses.some((each) => allocator.nodeWith(each) !== undefined) === true;
+  const replaceable = isReplaceable ? decision.allocation?.addresses : unchecked && [unchecked];
+  const hasLastResort = replaceable?.some((each) => allocator.isOfOtherHost(each)) === true;
   // If no pool has a former address, no other Service can take it or free it.
   const mayReturn = allAddressesOf(decision.former).some(
     (each) =>

@@ -293,6 +293,13 @@ const secondAddress = put(speakerStatuses, own("node3"), {
   status: fc.record({ otherNodeAddresses: fc.subarray(["10.0.0.1", "10.0.1.1", "fd00::1"]) }),
 });
 
+/** A step in which a speaker reports that another machine uses an IP of the first pool. */
+const conflict = put(speakerStatuses, own("node1", "node2"), {
+  status: fc.constantFrom("10.0.0.1", "10.0.0.2", "fd00::1").map((address) => ({
+    addressConflicts: [{ address, mac: "02:00:00:00:00:09" }],
+  })),
+});
+
 function sliceOf(services: readonly string[]): ReturnType<typeof put> {
   const metadata = fc.tuple(fc.constantFrom(...services), fc.nat(1)).map(([name, index]) => ({
     namespace: "default",
@@ -372,7 +379,7 @@ const faults = [
     weight: 1,
     arbitrary: fc.record({
       kind: fc.constant("failPools" as const),
-      code: fc.constantFrom(0, 409, 422, 500),
+      code: fc.constantFrom(0, 404, 409, 422, 500),
       times: fc.integer({ min: 1, max: 4 }),
     }),
   },
@@ -434,6 +441,35 @@ export function recreationHistory(other: fc.Arbitrary<Step>): fc.Arbitrary<Step[
         .map((steps) => [...(hasRoom ? [large] : []), ...creations, ...steps]);
     });
 }
+
+/** As many Services as the first pool has IPv4 addresses. */
+const FEW = NAMES.slice(0, 2);
+const removeOfFew = fc.record({
+  kind: fc.constant("delete" as const),
+  name: fc.constantFrom(...FEW),
+});
+
+/**
+ * Generates a history in which Services compete for few IPs, which other machines use too, or which
+ * a wrong pool takes from them. Some Services are deleted meanwhile.
+ */
+export const shortageHistory: fc.Arbitrary<Step[]> = fc
+  .tuple(
+    fc.tuple(
+      ...FEW.map((name) =>
+        fc.record({
+          kind: fc.constant("createAtOnce" as const),
+          name: fc.constant(name),
+          shape: fc.oneof(fc.constant(PLAIN), shape),
+        }),
+      ),
+    ),
+    fc.array(fc.tuple(fc.oneof(conflict, pool, removeOfFew, step), waits(300, 35_000)), {
+      minLength: 3,
+      maxLength: 8,
+    }),
+  )
+  .map(([creations, later]) => [...creations, ...later.flat()]);
 
 /** Generates an edit after which the Service "a" requests an IP of the large pool, and a wait. */
 const nextRequest = fc.tuple(
