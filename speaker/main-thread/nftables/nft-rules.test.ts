@@ -6,9 +6,11 @@ import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
 import { infoOf, addressesOf, macOf } from "../../election/context-fake.ts";
+import type { PeerState } from "../../election/election-protocol.ts";
 import { serviceStatus } from "../status/writers/status-objects.ts";
 import { NftRules, RESUME_TIMEOUT_MS } from "./nft-rules.ts";
 import { FakeNftables } from "./nftables-fake.ts";
+import { PAUSE_GRACE_MS } from "./node-presence.ts";
 import { REWRITE_MS } from "./rule-reconciler.ts";
 import { ELEMENT_LIFETIME_SECONDS } from "./rule-scripts.ts";
 
@@ -151,7 +153,7 @@ describe("connection draining", () => {
     expect(await next.nextHops()).toEqual([ADDRESSES.b, ADDRESSES.a]);
   });
 
-  test("forgets a node that is down for good, but not one whose speaker is away", async () => {
+  test("forgets a node that has shut down, but not one whose speaker is away", async () => {
     const fixture = new NftRulesFixture();
     await fixture.lead("a");
     await fixture.onThreadMessage({ kind: "member", node: "a", state: "away", before: "alive" });
@@ -159,6 +161,34 @@ describe("connection draining", () => {
     await fixture.onThreadMessage({ kind: "member", node: "a", state: "down", before: "away" });
     await fixture.onThreadMessage({ kind: "member", node: "a", state: "alive", before: "down" });
     expect(await fixture.nextHops()).toEqual([undefined, undefined]);
+  });
+
+  test("forwards to a node that has vanished for 4 s, and again when it's back", async () => {
+    const fixture = new NftRulesFixture();
+    const becomes = (state: PeerState, before: PeerState): Promise<void> =>
+      fixture.onThreadMessage({ kind: "member", node: "a", state, before });
+    await becomes("down", "alive");
+    await fixture.lead("a");
+    expect(await fixture.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
+    expect(fixture.nftRules.draining()).toEqual([]);
+    await fixture.clock.advance(PAUSE_GRACE_MS);
+    expect(await fixture.nextHops()).toEqual([undefined, undefined]);
+    await becomes("away", "down");
+    await becomes("down", "away");
+    await becomes("away", "down");
+    expect(await fixture.nextHops()).toEqual([undefined, undefined]);
+    await becomes("alive", "away");
+    expect(await fixture.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
+    expect(fixture.nftRules.draining()).toEqual([{ address: VIP, formerLeader: "a" }]);
+  });
+
+  test("never suspends a node that is back in time", async () => {
+    const fixture = new NftRulesFixture();
+    await fixture.onThreadMessage({ kind: "member", node: "a", state: "down", before: "alive" });
+    await fixture.lead("a");
+    await fixture.onThreadMessage({ kind: "member", node: "a", state: "alive", before: "down" });
+    await fixture.clock.advance(2 * PAUSE_GRACE_MS);
+    expect(await fixture.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
   });
 
   test("forgets a Node that isn't ready, unless its speaker is alive", async () => {

@@ -22,7 +22,6 @@ import {
   type SpeakerStatus,
 } from "../../../lib/status/speaker-status.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
-import type { PeerState } from "../../election/election-protocol.ts";
 import type { PeerInterface } from "../../election/messages/message.ts";
 import { describeInterfaces, selectInterfaces } from "../../election/vip/interfaces.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
@@ -30,6 +29,7 @@ import { serviceOf } from "../status/writers/leader-statuses.ts";
 import { FormerLeaders } from "./former-leaders.ts";
 import { addressesOf, nextHopsTo, interfaceWithoutNextHop } from "./next-hops.ts";
 import type { Nftables } from "./nftables.ts";
+import { NodePresence } from "./node-presence.ts";
 import { RuleReconciler } from "./rule-reconciler.ts";
 import { type DrainingMaps, drainingRules, type NextHop, pingRules } from "./rule-scripts.ts";
 
@@ -85,7 +85,7 @@ interface Inherited {
 export class NftRules {
   readonly #options: NftRulesOptions;
   readonly #former = new FormerLeaders();
-  readonly #members = new Map<string, PeerState>();
+  readonly #presence: NodePresence;
   /**
    * The rule sets of the features that are on. Each is written in a transaction of its own, because
    * a kernel can support one feature or family and not another.
@@ -119,6 +119,7 @@ export class NftRules {
   constructor(options: NftRulesOptions) {
     this.#options = options;
     const { clock, nftables } = options;
+    this.#presence = new NodePresence(clock, () => this.changed());
     this.#inherited = readInherited(options);
     for (const feature of ["connectionDraining", "answerPing"] as const) {
       if (!options[feature]) continue;
@@ -135,6 +136,7 @@ export class NftRules {
     this.#state = "stopped";
     this.#timer?.cancel();
     this.#resumeTimer?.cancel();
+    this.#presence.keep(() => false);
     for (const { rules } of this.#ruleSets) rules.stop();
   }
 
@@ -164,7 +166,7 @@ export class NftRules {
         this.#ledBefore.delete(message.address);
         break;
       case "member":
-        this.#members.set(message.node, message.state);
+        if (this.#state !== "stopped") this.#presence.onMember(message);
         break;
       default:
         return;
@@ -189,6 +191,7 @@ export class NftRules {
       .map(({ family }) => family);
     return [...this.#former.latest]
       .filter(([vip]) => this.#former.led.has(vip) && families.includes(familyOf(vip)))
+      .filter(([, node]) => !this.#presence.hasVanished(node))
       .filter(([vip, node]) => this.#undrainedInterface(vip, node) === undefined)
       .map(([address, formerLeader]) => ({ address, formerLeader }));
   }
@@ -239,11 +242,13 @@ export class NftRules {
   #reconcile(): void {
     const { table, nodes } = this.#options;
     this.#nextHops.clear();
-    for (const byNode of [this.#published, this.#members]) {
-      for (const name of byNode.keys()) if (nodes.get(name) === undefined) byNode.delete(name);
-    }
+    const exists = (name: string): boolean => nodes.get(name) !== undefined;
+    for (const name of this.#published.keys()) if (!exists(name)) this.#published.delete(name);
+    this.#presence.keep(exists);
     this.#readStatuses();
-    this.#former.keep((vip, node) => table.row(vip) !== undefined && this.#isUp(node));
+    this.#former.keep(
+      (vip, node) => table.row(vip) !== undefined && this.#mayHaveConnections(node),
+    );
     const families = new Set(table.rows().map(({ address }) => familyOf(address)));
     for (const { feature, family, rules } of this.#ruleSets) {
       if (families.has(family) || rules.isInUse) rules.set(this.#scriptFor(feature, family));
@@ -253,7 +258,7 @@ export class NftRules {
 
   #readStatuses(): void {
     const { node: own, leaders, table } = this.#options;
-    const penaltyOf = (node: string): number => (this.#members.get(node) === "alive" ? 0 : 1);
+    const penaltyOf = (node: string): number => (this.#presence.of(node) === "alive" ? 0 : 1);
     for (const [service, objects] of Map.groupBy(leaders.list(), serviceOf)) {
       const others = objects.map(leaderStatus).filter(({ node }) => node !== own);
       const leader = leaderAmong(others, penaltyOf);
@@ -262,14 +267,11 @@ export class NftRules {
     }
   }
 
-  /**
-   * Whether to keep forwarding to the node. Packets that are forwarded to a node that is down get
-   * no answer. If they aren't forwarded, the client gets a reset and can reconnect.
-   */
-  #isUp(name: string): boolean {
+  /** Whether the node may still have connections, even if it doesn't answer at the moment. */
+  #mayHaveConnections(name: string): boolean {
     const node = this.#options.nodes.get(name);
     if (node === undefined) return false;
-    const state = this.#members.get(name);
+    const state = this.#presence.of(name);
     // Nobody probes a node whose speaker has no pod any more, so only Kubernetes knows its state.
     return state === "alive" || (state !== "down" && !isNotReady(node));
   }
@@ -283,7 +285,7 @@ export class NftRules {
     const indexes = new Map(this.#interfaces.map(({ name, index }) => [name, index]));
     const nextHops = (nodes: ReadonlyMap<string, string>): NextHop[] =>
       [...nodes]
-        .filter(([vip]) => isOfFamily(vip))
+        .filter(([vip, node]) => isOfFamily(vip) && this.#presence.of(node) !== "suspended")
         .flatMap(([vip, node]) =>
           [...this.#nextHopsTo(node, family)].map(([name, address]) => {
             return { vip, interfaceIndex: indexes.get(name) ?? 0, address };

@@ -288,6 +288,23 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await expectResets(traffic, LOCAL);
   });
 
+  test("keeps connections while the leader's link is out, and resets them if it dies", async () => {
+    await untilForwards("node2", "node1");
+    await untilForwards("node3", "node1");
+    const traffic = await startTraffic(LOCAL);
+    onTestFinished(() => lab().restore("node1"));
+    const mac = await lab().nodeMac("node1");
+    await lab().partition(["node1"]);
+    await until("a takeover", async () => {
+      assert.ok(!(await run(CLIENT, `ip neighbor show ${LOCAL[0]}`)).includes(mac));
+    });
+    await lab().restore("node1");
+    await untilLeaves("node1");
+    await traffic.expectNoCut();
+    await lab().powerOff("node1");
+    await expectResets(traffic, LOCAL);
+  });
+
   test("makes only the leader answer ping, also one that runs during a move", async () => {
     const [first, second] = [await lab().nodeMac("node1"), await lab().nodeMac("node2")];
     for (const address of CLUSTER) {
