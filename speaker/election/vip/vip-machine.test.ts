@@ -46,7 +46,7 @@ const HEALTHY: View = {
   successor: () => undefined,
 };
 const otherLeader = { node: "b", hasQuorum: true, state: "leader", term: 10 } as const;
-const host = { address: "10.0.0.81", mac: "host", interfaceIndex: 2 };
+const host = { address: "10.0.0.81", mac: "host", interfaceIndex: 2, isGateway: false };
 
 const probing = { kind: "probing", sent: 1, deadline: 1_035 } as const;
 const conflict = { kind: "conflict", mac: "host", deadline: 4_000 } as const;
@@ -198,6 +198,8 @@ describe("a probing node", () => {
 
   test.each([
     { isReplaceable: true, hosts: [host], waitMs: 4_000 },
+    { isReplaceable: true, hosts: [{ ...host, isGateway: true }], waitMs: 250 },
+    { isReplaceable: true, hosts: [{ ...host, isGateway: true }, host], waitMs: 4_000 },
     { isReplaceable: true, hosts: undefined, waitMs: 35 },
     { isReplaceable: false, hosts: [host], waitMs: 250 },
   ])("9. gives the controller time to replace a new VIP that a host may use: %o", (each) => {
