@@ -93,6 +93,14 @@ describe("announcer", () => {
     ).toEqual([VIP, VIP]);
   });
 
+  test("names its own MAC address as the target of a gratuitous reply", () => {
+    expect(decodeArpPacket(gratuitousArp(VIP, MAC, 1))).toMatchObject({
+      ethernetDestination: BROADCAST_MAC,
+      operation: ArpOperation.reply,
+      targetHardwareAddress: MAC,
+    });
+  });
+
   test("is silent at once when the address is lost", () => {
     handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0] }, 0);
     handle({ kind: "cancel", address: VIP }, 60);

@@ -197,18 +197,20 @@ function nextStepAt({ beganAt, step }: Schedule): Instant | undefined {
 }
 
 /**
- * Encodes a gratuitous ARP: a request for even steps, and a reply for odd ones. The target hardware
- * address is zero, because receivers ignore it (RFC 5227 §3).
+ * Encodes a gratuitous ARP: a request for even steps, and a reply for odd ones. A reply has the MAC
+ * address as its target too (RFC 5944 §4.6). Otherwise, Linux ignores it for a second after the
+ * last change of its entry.
  */
 export function gratuitousArp(address: string, mac: MacAddress, step: number): Uint8Array {
   const protocolAddress = parseIpAddress(address);
+  const isRequest = step % 2 === 0;
   return encodeArpPacket({
     ethernetDestination: BROADCAST_MAC,
     ethernetSource: mac,
-    operation: step % 2 === 0 ? ArpOperation.request : ArpOperation.reply,
+    operation: isRequest ? ArpOperation.request : ArpOperation.reply,
     senderHardwareAddress: mac,
     senderProtocolAddress: protocolAddress,
-    targetHardwareAddress: ZERO_MAC,
+    targetHardwareAddress: isRequest ? ZERO_MAC : mac,
     targetProtocolAddress: protocolAddress,
   });
 }
