@@ -69,7 +69,9 @@ const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "6/4": "session reset by an administrator",
   "6/5": "connection rejected: check that the router has this node as a neighbor",
   "6/6": "configuration changed",
-  "6/7": "another connection from this node was kept: does a second BGP speaker run on it?",
+  "6/7":
+    "another connection from this node was kept: " +
+    "do two BGPPeers reach this router, or does a second BGP speaker run on the node?",
   "6/8": "out of resources",
   "6/9": "session reset by an administrator",
   "6/10": "BFD reports that the path is down",

@@ -339,15 +339,16 @@ describe("the end of a BGP session", () => {
     expect(fixture.session.status).toMatchObject({ state: "Established", received: { 2: 1 } });
   });
 
-  test("says why the router ended it", () => {
+  test.each([
+    [3, "The router ended the session: neighbor removed from the configuration (6/3)."],
+    [7, expect.stringContaining("do two BGPPeers reach this router")],
+  ])("says why the router ended it with the subcode %i", (subcode, problem: unknown) => {
     const fixture = new SessionWithRouter();
     fixture.establish();
     expect(
-      fixture.receive(MessageType.notification, encodeNotification({ code: 6, subcode: 3 })).kinds,
+      fixture.receive(MessageType.notification, encodeNotification({ code: 6, subcode })).kinds,
     ).toEqual(["close"]);
-    expect(fixture.session.status.problem).toBe(
-      "The router ended the session: neighbor removed from the configuration (6/3).",
-    );
+    expect(fixture.session.status.problem).toEqual(problem);
   });
 
   test("reports the router's shutdown communication", () => {
