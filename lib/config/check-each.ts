@@ -97,6 +97,7 @@ export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
   const byPrecedence = resources.toSorted((a, b) => compareText(a.precedence, b.precedence));
   const valid = new Map<string, T>();
   const groups = new Map<string | undefined, T[]>();
+  const applied = new Set<string>();
   const groupWith = (value: T): T[] => {
     const key = options.groupOf?.(value);
     const group = groups.get(key) ?? [];
@@ -108,7 +109,9 @@ export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
       errors.add("metadata.name", `duplicate definition of ${kind} ${JSON.stringify(name)}`);
     }
     let used: T | undefined;
+    const isReadable = errors.list.length === 0;
     if (value !== undefined) used = resolveConflicts(value, errors, groupWith(value));
+    if (isReadable && used !== undefined) applied.add(name);
     if (before !== undefined) {
       used ??= resolveConflicts(before, new FieldErrors({ kind, name }), groupWith(before));
     }
@@ -120,6 +123,8 @@ export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
   const byName = resources.toSorted((a, b) => compareText(a.name, b.name));
   return {
     valid: new Map([...valid].toSorted(([a], [b]) => compareText(a, b))),
-    errors: byName.flatMap(({ errors }) => errors.list),
+    errors: byName.flatMap(({ name, errors }) =>
+      errors.list.map((error) => (applied.has(name) ? { ...error, isApplied: true } : error)),
+    ),
   };
 }

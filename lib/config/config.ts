@@ -100,6 +100,8 @@ export interface FieldError {
    * webhooks only warn.
    */
   readonly isConflict?: true;
+  /** Herald uses this version of the object despite the error, and not an earlier one. */
+  readonly isApplied?: true;
   /** Kind of the resource, e.g. "IPAddressPool". */
   readonly kind: string;
   /** metadata.name of the object. */

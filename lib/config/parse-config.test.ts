@@ -216,6 +216,7 @@ describe("overlap", () => {
     const running = parseConfig(next, before);
     expect(running.errors).toEqual([
       {
+        isApplied: true,
         kind: "IPAddressPool",
         name: "b",
         path: "spec.addresses[0]",

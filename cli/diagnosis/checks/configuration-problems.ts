@@ -21,12 +21,13 @@ export function configurationProblems({
     return [...Map.groupBy(errors, ({ kind, name }) => `${kind} ${name}`).values()].map((own) => {
       const { kind = "", name = "" } = own[0] ?? {};
       const isInAddresses = own.some(({ path }) => path.startsWith("spec.addresses"));
+      const effect = own.every(({ isApplied }) => isApplied) ? "Herald applies the rest." : EFFECT;
       const resource = [`${kind.toLowerCase()}.metallb.io`, name];
       return {
         severity: "error",
         subject: { kind, namespace, name },
         reason: "ConfigurationError",
-        message: `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${EFFECT}`,
+        message: `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${effect}`,
         nextStep: `Correct the resource.${isInAddresses ? helmValueAdvice(pools, name) : ""}`,
         command: shell`kubectl edit ${resource} --namespace ${namespace}`,
       };

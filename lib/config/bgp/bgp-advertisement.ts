@@ -138,7 +138,8 @@ export function checkAggregates(
       errors.addConflict(
         `spec.${LENGTH_FIELD[family]}`,
         `invalid aggregation length ${length}: prefix ${shortestPrefix(narrow)} in this pool ` +
-          `is more specific than the aggregation length for addresses ${formatIpRange(narrow)}`,
+          `is more specific than the aggregation length for addresses ${formatIpRange(narrow)}, ` +
+          "so they get host routes instead of the aggregate",
       );
     }
   }
