@@ -21,10 +21,11 @@ import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters, withoutHoldTime } from 
 const BEFORE_HOLD_TIME = { timeoutMs: 30_000 };
 const SERVICE = "192.168.10.0";
 /**
- * FRR configuration that makes node3 a static neighbor. That case differs: FRR keeps the BFD
- * session of a static neighbor, and FRR 10.3 refuses BGP while that session is down.
+ * The line that makes node2 a static neighbor. Without it, node2 is a neighbor of the range, as a
+ * new node is. The cases differ: FRR keeps the BFD session of a static neighbor, and FRR 10.3
+ * refuses BGP while that session is down.
  */
-const STATIC_NODE3 = "router bgp 64513\n neighbor 172.20.0.13 peer-group nodes\nexit\n";
+const STATIC_NODE2 = " neighbor 172.20.0.12 peer-group nodes\n";
 /** An iBGP session of node2 over a second link, and the router's commands for it. */
 const LATE_PEER = {
   apiVersion: "metallb.io/v1beta2",
@@ -72,7 +73,9 @@ describe.skipIf(reason !== undefined)(
         beforeAll(async () => {
           frr = new Frr(lab(), CLIENT);
           bird = new Bird(lab(), BACKEND_HOST);
-          await frr.start(fileOfGuide("frr.conf") + fileOfGuide("frr-bfd.conf") + STATIC_NODE3);
+          await frr.start(
+            fileOfGuide("frr.conf").replace(STATIC_NODE2, "") + fileOfGuide("frr-bfd.conf"),
+          );
           await bird.start(
             fileOfGuide("bird.conf").replace("dynamic name", "bfd on;\n  dynamic name") +
               fileOfGuide("bird-bfd.conf"),

@@ -27,7 +27,13 @@ export function whyNoRouters(): string | undefined {
 }
 
 /** Maps the addresses in the guide "Configure BGP" to those of the lab. */
-const IN_LAB = { "192.168.1.0/24": "172.20.0.0/16", "192.168.1.1": "172.20.0.100" };
+const IN_LAB = {
+  "192.168.1.0/24": "172.20.0.0/16",
+  "192.168.1.11": "172.20.0.11",
+  "192.168.1.12": "172.20.0.12",
+  "192.168.1.13": "172.20.0.13",
+  "192.168.1.1": "172.20.0.100",
+};
 
 /**
  * Returns the code block with this file name from the guide "Configure BGP", with the lab's

@@ -51,14 +51,14 @@ const FRR_CONFIGURATION = `router bgp 64513
  no bgp ebgp-requires-policy
  neighbor nodes peer-group
  neighbor nodes remote-as 64512
+ neighbor 172.20.0.11 peer-group nodes
+ neighbor 172.20.0.12 peer-group nodes
+ neighbor 172.20.0.13 peer-group nodes
  bgp listen range 172.20.0.0/16 peer-group nodes
 exit
 `;
 
-/**
- * An FRR router that accepts all nodes as dynamic neighbors. `more` is appended to its
- * configuration.
- */
+/** An FRR router for all nodes. `more` is appended to its configuration. */
 export function frrOf({ lab }: SituationFixture, more = ""): Router {
   const frr = new Frr(lab, ROUTER);
   return {
