@@ -1,17 +1,23 @@
 /**
  * Runs the situations of test/lab/situations/ against Herald and against MetalLB: for how long
- * isn't the client served, and how many of its open connections are cut? Both labs run at the same
- * time, so both have the same load.
+ * isn't the client served, and how many of its open connections are cut? The layer 2 situations
+ * also run against Herald with connection draining. All labs run at the same time, so they have
+ * the same load.
  *
- * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
- * each situation, and reports the median outage and the most cuts. `--only=layer2` and `--only=bgp`
- * select a mode, `--only=bgp-nodes` the situations with BGP in which a node fails, and
- * `--only=bgp-restarts` those that show for how long routes stay. To record the results, pass the
- * same options to `node bench/main.ts situations`.
+ * `--only=NAME,...` selects situations, and `--with=Herald,Draining,MetalLB` load balancers.
+ * `--runs=N` repeats each situation, and reports the median outage and the most cuts.
+ * `--only=layer2` and `--only=bgp` select a mode, `--only=bgp-nodes` the situations with BGP in
+ * which a node fails, and `--only=bgp-restarts` those that show for how long routes stay. To record
+ * the results, pass the same options to `node bench/main.ts situations`.
  */
 import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { RESTART_SITUATIONS } from "../test/lab/situations/bgp/restart-situations.ts";
-import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/fixture/testbed.ts";
+import {
+  DRAINING,
+  HERALD,
+  type LoadBalancer,
+  Testbed,
+} from "../test/lab/situations/fixture/testbed.ts";
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
 import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
 import { printFigure } from "./figure.ts";
@@ -23,8 +29,10 @@ const BUDGET_MS = 30_000;
 
 const all = [...SITUATIONS, ...BGP_SITUATIONS];
 const selected = listOption("only")?.flatMap(situationsNamed) ?? all;
-const names = listOption("with") ?? [HERALD.name, METALLB.name];
-const loadBalancers = [HERALD, METALLB].filter(({ name }) => names.includes(name));
+const names = listOption("with");
+const loadBalancers = [HERALD, DRAINING, METALLB].filter(
+  (each) => (names?.includes(each.name) ?? true) && situationsFor(each).length > 0,
+);
 const results = await Promise.allSettled(loadBalancers.map(measureAll));
 for (const result of results) {
   if (result.status === "rejected") throw result.reason;
@@ -41,12 +49,16 @@ function situationsNamed(name: string): readonly Situation[] {
   throw new Error(`There is no situation '${name}'. Choose from: ${known}.`);
 }
 
+function situationsFor(loadBalancer: LoadBalancer): readonly Situation[] {
+  if (loadBalancer === DRAINING) return selected.filter((each) => SITUATIONS.includes(each));
+  return selected.filter(({ isHeraldOnly }) => loadBalancer === HERALD || isHeraldOnly !== true);
+}
+
 async function measureAll(loadBalancer: LoadBalancer): Promise<void> {
   const name = `bench${process.pid % 1000}-${loadBalancer.name.toLowerCase()}`;
   const testbed = await Testbed.up({ name, nodes: NODES, loadBalancer });
   let failed = false;
-  for (const situation of selected) {
-    if (situation.isHeraldOnly === true && loadBalancer !== HERALD) continue;
+  for (const situation of situationsFor(loadBalancer)) {
     try {
       await measure(testbed, situation);
     } catch (error) {
@@ -62,7 +74,7 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
   const outcomes: Outcome[] = [];
   while (outcomes.length < wantedRuns(1)) {
     const outcome = await runSituation(testbed, situation, { budgetMs: BUDGET_MS });
-    if (outcome.wronglyCut !== undefined && testbed.loadBalancer === HERALD) {
+    if (outcome.wronglyCut !== undefined && testbed.loadBalancer !== METALLB) {
       console.error(`${situation.name} cut more than it may: ${outcome.wronglyCut}`);
     }
     outcomes.push(outcome);
@@ -93,6 +105,10 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
   if (situation.endsRoutes) {
     const value = secondsOf(median.faultMs);
     printFigure({ ...figure, case: `${figure.case}, until its routes end`, metric: name, value });
+  }
+  if (situation.name === "power-loss") {
+    const value = secondsOf(median.lastCutMs);
+    printFigure({ ...figure, case: `${figure.case}, until the last reset`, metric: name, value });
   }
   // With ECMP, only some connections fail, so the last failure can come later than the total outage
   // suggests.

@@ -66,10 +66,15 @@ export class ClientProgram<Line> {
     }
   }
 
+  /** Sends the program a line of JSON. */
+  tell(message: unknown): void {
+    this.#child.stdin?.write(`${JSON.stringify(message)}\n`);
+  }
+
   /** Sends the program a line of JSON, and returns the next line of its output. */
   async ask(question: unknown): Promise<Line> {
     const { length } = this.lines;
-    this.#child.stdin?.write(`${JSON.stringify(question)}\n`);
+    this.tell(question);
     await this.until((lines) => lines.length > length, 300_000);
     return this.lines.pop() as Line;
   }

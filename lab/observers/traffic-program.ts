@@ -1,7 +1,8 @@
 /**
  * Sends traffic to some addresses, and prints an `Attempt` for each new connection, each request on
  * an open one, and each UDP request. When its standard input ends, it uses each open connection
- * once more, so that it notices every broken one, and waits for the results of all attempts.
+ * once more, so that it notices every broken one, and waits for the results of all attempts. A
+ * line of input is a time (Unix ms) until which the open connections send nothing.
  *
  * Usage: `node traffic-program.ts LOAD`, with a complete `Load` as JSON
  */
@@ -9,6 +10,7 @@ import { spawnSync } from "node:child_process";
 import { createSocket, type Socket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import { setPriority } from "node:os";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BackendAnswer } from "../kubelet/backend-server.ts";
 import type { Attempt, Load } from "./traffic.ts";
@@ -30,7 +32,10 @@ const RECEIVE_BUFFER_BYTES = 1 << 20;
 
 const load = JSON.parse(process.argv[2] ?? "") as Required<Load>;
 let isEnding = false;
-process.stdin.resume().on("end", () => (isEnding = true));
+let idleUntil = 0;
+createInterface({ input: process.stdin })
+  .on("line", (line) => (idleUntil = Number(line)))
+  .on("close", () => (isEnding = true));
 
 for (let slot = 0; slot < load.openConnections; slot++) void keepOpen(slot);
 if (load.perSecond > 0) void openNewConnections();
@@ -89,7 +94,7 @@ async function useOpenConnection(address: string, slot: number): Promise<void> {
     error ??= await connection.request(load.silenceMs);
     print({ address, slot, sentAt, error, isCut: hasWorked && error !== undefined });
     if (error !== undefined || isLast) return connection.close();
-    await sleep(load.pauseMs);
+    await sleep(Math.max(load.pauseMs, idleUntil - Date.now()));
   }
 }
 

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
+import { pause } from "../poll.ts";
 import { ClientProgram } from "./client-program.ts";
 
 /** The traffic that the client sends to some IP addresses. `DEFAULTS` has the defaults. */
@@ -159,6 +160,13 @@ export class Traffic {
       const slots = new Set(recent.filter((each) => !hasFailed(each)).map(({ slot }) => slot));
       return slots.size === this.#load.openConnections;
     }, LONG_TIMEOUT_MS);
+  }
+
+  /** Lets the open connections send nothing for this time, and returns when they have stopped. */
+  async idleFor(ms: number): Promise<void> {
+    const { pauseMs } = this.#load;
+    this.#program.tell(Date.now() + 2 * pauseMs + ms);
+    await pause(2 * pauseMs);
   }
 
   /** Asserts that the open connections still work, and that none of them has ever broken. */

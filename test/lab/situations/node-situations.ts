@@ -10,6 +10,7 @@ import {
   beNotReady,
   dropFrom,
   dropTo,
+  pauseNode,
   powerOff,
   replayDatagrams,
   reportNotReady,
@@ -78,6 +79,19 @@ export const NODE_SITUATIONS: readonly Situation[] = [
         await expectNextHops(fixture, lab.nodes.length);
       };
     },
+  },
+  {
+    name: "idle-pause",
+    title: "The leader pauses for 10 s, while its connections are idle",
+    mayBeNamedDead: "busiest node",
+    mayCut: "busiest node",
+    async fault(fixture, client) {
+      const leader = await fixture.busiestNode();
+      await client.idleFor(14_000);
+      fixture.startClock();
+      await pauseNode(fixture, leader, 10_000);
+    },
+    watchSeconds: 5,
   },
   {
     name: "partition",

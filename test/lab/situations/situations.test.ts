@@ -30,6 +30,7 @@ const TESTED_ELSEWHERE = [
   "ipvs",
   // In the situations pauses-in-turn, spoofing-filter, and hundred-vips.
   "pause",
+  "idle-pause",
   "stuck-upgrade",
   "stalling-survivors",
   // In the situations clients-switch and two-interfaces.
