@@ -58,7 +58,7 @@ const LAYERS: Record<string, string[][]> = {
     ["placement/", "kube/", "kube/transport/", "kube/fake/"],
     ["config/bgp/", "kube/client.ts", "kube/metallb-pods.ts"],
     ["config/"],
-    ["net/", "runtime/", "kube/herald-pod.ts", "kube/objects.ts"],
+    ["net/", "reasons/", "runtime/", "kube/herald-pod.ts", "kube/objects.ts"],
     [""],
   ],
 };
@@ -107,6 +107,7 @@ const PURE = [
   "lib/diagnosis/",
   "lib/net/",
   "lib/placement/",
+  "lib/reasons/",
   "lib/status/",
   "speaker/bfd/",
   "speaker/bgp/",

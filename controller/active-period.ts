@@ -35,6 +35,7 @@ export class ActivePeriod {
       pools: controller.pools,
       nodes: controller.nodes,
       speakerStatuses: controller.speakerStatuses,
+      configurationStates: controller.state.informer,
       refusals: controller.refusals,
       isBusy: () => controller.isBusy,
     });

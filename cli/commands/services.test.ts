@@ -42,7 +42,7 @@ test.each<[string, string[]]>([
   [
     "services -n production -o wide",
     [
-      "api 10.0.0.3 unreachable pool The Service has no running pods, " +
+      "api 10.0.0.3 unreachable pool No running pod matches the Service's selector app=api, " +
         "so no node announces 10.0.0.3.",
     ],
   ],

@@ -1,5 +1,6 @@
 /** `kubectl herald status`: whether everything works, and if not, what is wrong. */
 import { buildCommand } from "@stricli/core";
+import { isOfClass } from "../../lib/reasons/reasons.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { listOf } from "../../lib/wording.ts";
 import { checkNamespace } from "../cluster/check-namespace.ts";
@@ -36,19 +37,6 @@ const TIMEOUT_MS = 300_000;
  * notices only at the next one that it can end.
  */
 const POLL_MS = 2_000;
-
-/**
- * The reasons of warnings which mean that an installation or upgrade isn't complete. --wait waits
- * until these are gone, as it does for all errors.
- */
-const UNFINISHED = new Set([
-  "ImageMissing",
-  "NotScheduled",
-  "Crashing",
-  "SpeakersForbidden",
-  "SpeakersUnreachable",
-  "BgpSessionDown",
-]);
 
 interface StatusFlags extends OverviewFlags {
   readonly wait: boolean;
@@ -111,7 +99,7 @@ function waitUntilSettled(cluster: Cluster, flags: OverviewFlags): Promise<Clust
 /** Names everything that --wait still has to wait for, such as "web (NoReadyEndpoint)". */
 function awaitedIn({ problems, services, nodes }: ClusterReport): string[] {
   const awaited = problems.filter(
-    ({ severity, reason }) => severity === "error" || UNFINISHED.has(reason),
+    ({ severity, reason }) => severity === "error" || isOfClass(reason, "unfinished"),
   );
   const starting = nodes.filter(
     ({ ready, down, speaker }) => ready && down === undefined && speaker === "notReady",

@@ -11,12 +11,9 @@ import {
   withCondition,
 } from "../../lib/assignment/conditions.ts";
 import { ANNOUNCED, wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
-import {
-  isScaledToZero,
-  type Reachability,
-  type UnreachableReason,
-} from "../../lib/diagnosis/reachability/result.ts";
+import { isScaledToZero, type Reachability } from "../../lib/diagnosis/reachability/result.ts";
 import type { Condition, EventBody, Service } from "../../lib/kube/objects.ts";
+import { isOfClass } from "../../lib/reasons/reasons.ts";
 
 /** Debounce time of the condition (milliseconds), so that a failover causes one write. */
 export const SETTLE_MS = 1_500;
@@ -32,9 +29,9 @@ export const TRANSIENT_MS = 30_000;
  */
 const LEADERLESS_MS = 8_000;
 /**
- * Longest debounce time for a new VIP without a leader (milliseconds). After many Services were
- * created at once, the speakers need some time to report all leaders. Warnings during that time
- * would be wrong, and writing them would slow the speakers' reports down.
+ * Longest debounce time for a VIP whose leader isn't reported (milliseconds). After many Services
+ * were created or have failed over at once, the speakers need some time to report all leaders.
+ * Warnings during that time would be wrong, and writing them would slow the speakers' reports down.
  */
 export const BACKLOG_MS = 120_000;
 /**
@@ -43,13 +40,6 @@ export const BACKLOG_MS = 120_000;
  * condition. With more, a lasting failure is reported later.
  */
 const TEST_MS = 10_000;
-
-const LEADERLESS_REASONS: readonly UnreachableReason[] = [
-  "NotAnnouncedYet",
-  "NoSpeaker",
-  "NoUsableInterface",
-  "AddressConflict",
-];
 
 /**
  * Builds the condition metallb.io/Announced from the diagnosis of whether clients can reach a
@@ -96,13 +86,15 @@ export function announcedEvent(
  */
 export function isLeaderless(reachability: Reachability | undefined): boolean {
   if (reachability?.kind !== "unreachable" || reachability.isAnnounced === true) return false;
-  return LEADERLESS_REASONS.includes(reachability.reason);
+  return isOfClass(reachability.reason, "leaderless");
 }
 
 /** The speakers' activity that can extend the debounce time of a Service without a leader. */
 export interface SpeakerActivity {
   /** Whether the leader's speaker is down, so that a proxy responder may answer for it. */
   readonly isProxied: boolean;
+  /** Whether the Service's status still names a leader whose node is down. */
+  readonly hasLostLeader: boolean;
   /**
    * Time from the start of the state to the last report of a leader for any VIP (milliseconds).
    * Undefined if there was no report.
@@ -117,17 +109,20 @@ export interface SpeakerActivity {
 export function settleMs(
   reachability: Reachability | undefined,
   { status }: Service,
-  { isProxied, lastNewLeaderMs }: SpeakerActivity,
+  { isProxied, hasLostLeader, lastNewLeaderMs }: SpeakerActivity,
 ): number {
   const known = conditionOf(status?.conditions, ANNOUNCED);
   if (isLeaderless(reachability)) {
     const keptMs = known?.status === "True" ? keptRoutesMs(reachability) : 0;
     if (isProxied || keptMs > 0) return Math.max(keptMs, isProxied ? TRANSIENT_MS : 0);
-    if (!isStillNew(reachability, known)) return LEADERLESS_MS;
+    const mayBeBacklog = hasLostLeader || known?.reason === "NotAnnouncedYet";
+    if (!mayBeBacklog || !isUnreported(reachability)) return LEADERLESS_MS;
     return Math.min(Math.max(0, lastNewLeaderMs ?? 0) + LEADERLESS_MS, BACKLOG_MS);
   }
   if (reachability?.kind === "unreachable") {
     const { reason, isAnnounced, extent } = reachability;
+    // A node that is back within seconds is worth no write to each of its Services.
+    if (reachability.hasLostAllPods === true) return TEST_MS;
     // A rolling update or the death of a node can fail some connections for a few seconds.
     if (reason === "SomeConnectionsFail" || extent === "uncertain") return TEST_MS;
     // Kubernetes needs a moment to add a new port to the EndpointSlices.
@@ -137,7 +132,7 @@ export function settleMs(
     // Speakers have already confirmed the failure, unless the only pod has refused a connection.
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
-    const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");
+    const isStarting = known === undefined && isOfClass(reason, "lacksPods");
     return isStarting ? TRANSIENT_MS : SETTLE_MS;
   }
   if (reachability?.kind !== "untested") return SETTLE_MS;
@@ -150,10 +145,19 @@ function keptRoutesMs(reachability: Reachability | undefined): number {
   return reachability?.kind === "unreachable" ? (reachability.keptRoutes?.seconds ?? 0) * 1000 : 0;
 }
 
-/** Whether the condition says that no node has announced the VIP yet, and no cause is known. */
-function isStillNew(reachability: Reachability | undefined, known: Condition | undefined): boolean {
-  const reason = reachability?.kind === "unreachable" ? reachability.reason : undefined;
-  return reason === "NotAnnouncedYet" && known?.reason === reason;
+/** Whether no speaker reports that it announces the VIP, and no cause is known. */
+function isUnreported(reachability: Reachability | undefined): boolean {
+  return reachability?.kind === "unreachable" && reachability.reason === "NotAnnouncedYet";
+}
+
+/**
+ * Names the state that is being debounced. Its time keeps running while only details change, such
+ * as the number of connections that work, the way in which they fail, or why a VIP has no leader.
+ */
+export function phaseOf(reachability: Reachability | undefined, settlesInMs: number): string {
+  if (isLeaderless(reachability)) return "leaderless";
+  if (reachability?.kind !== "unreachable") return `${reachability?.kind} ${settlesInMs}`;
+  return reachability.isAnnounced === true ? `failing ${settlesInMs}` : reachability.reason;
 }
 
 /**

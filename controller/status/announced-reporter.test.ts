@@ -168,7 +168,7 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.condition).toMatch(/^False NoPods: /);
     expect(fixture.events).toEqual([
       expect.stringMatching(/^Warning NotAnnounced: No L2Advertisement /),
-      expect.stringMatching(/^Normal NotAnnounced: The Service has no running pods/),
+      expect.stringMatching(/^Normal NotAnnounced: No running pod matches/),
     ]);
   });
 

@@ -10,6 +10,7 @@ import {
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import {
+  configurationStates,
   endpointSlices,
   ipAddressPools,
   l2Advertisements,
@@ -35,6 +36,8 @@ export class ReporterFixture {
   readonly client = new FakeKubeClient();
   readonly clock = new FakeClock();
   isBusy = false;
+  /** How many keys of its queue the reporter has handled. It asks `isBusy` for each. */
+  handled = 0;
   refused: string[] = [];
   /** Type, reason and message of each event. */
   readonly events: string[] = [];
@@ -50,6 +53,7 @@ export class ReporterFixture {
       nodes: new Informer({ ...common, type: nodes }),
       pools: new Informer({ ...common, namespace, type: ipAddressPools }),
       speakerStatuses: new Informer({ ...common, namespace, type: speakerStatuses }),
+      configurationStates: new Informer({ ...common, namespace, type: configurationStates }),
     };
     this.#shared = Object.values(shared);
     this.#reporter = new AnnouncedReporter({
@@ -68,7 +72,10 @@ export class ReporterFixture {
         recorder: { event: () => {} },
         onChange: (refused) => (this.refused = refused.map((each) => each.service)),
       }),
-      isBusy: () => this.isBusy,
+      isBusy: () => {
+        this.handled += 1;
+        return this.isBusy;
+      },
     });
     for (const name of ["node1", "node2", "node3"]) {
       client.put(nodes, node(name));

@@ -28,6 +28,7 @@ import {
   type IpAddress,
   tryParseIpAddress,
 } from "../net/ip-address.ts";
+import type { REASONS } from "../reasons/reasons.ts";
 import { assignmentCondition } from "./assignment-condition.ts";
 import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
 import type { ServiceRequest } from "./service-request.ts";
@@ -68,8 +69,8 @@ export interface ServicePlan {
 }
 
 /** Why a Service has no address, or not the one that it requests. */
-export interface Problem {
-  readonly reason: string;
+export interface UnmetRequest {
+  readonly reason: keyof typeof REASONS.assigned;
   readonly message: string;
   /** The reason of the event, as in MetalLB. */
   readonly event: "AllocationFailed" | "LoadBalancerFailed" | "not enough clusterips";
@@ -184,9 +185,9 @@ export function planService(
 }
 
 /** Why the Service doesn't get what it requests. Undefined if it does. */
-export function problemOf({ parsed, refusal, grace }: ServiceDecision): Problem | undefined {
+export function problemOf({ parsed, refusal, grace }: ServiceDecision): UnmetRequest | undefined {
   if (parsed.kind === "impossible") return { ...parsed, event: IMPOSSIBLE_EVENTS[parsed.reason] };
-  const problem: Problem | undefined =
+  const problem: UnmetRequest | undefined =
     parsed.kind === "unreadable"
       ? { reason: "InvalidRequest", message: parsed.message, event: "LoadBalancerFailed" }
       : refusal && { ...refusal, event: "AllocationFailed" };
@@ -306,7 +307,7 @@ function otherUseEvents(
 function problemEvents(
   service: Service,
   { reason, message }: NewCondition,
-  problem: Problem | undefined,
+  problem: UnmetRequest | undefined,
 ): EventBody[] {
   const before = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED);
   if (problem === undefined || (before?.reason === reason && before.message === message)) return [];

@@ -1,10 +1,12 @@
 /** The parts of a diagnosis: a reason for programs, and sentences for people. */
+
+import type { Reason } from "../reasons/reasons.ts";
 import type { ShellCommand } from "../shell-command.ts";
 
 /** An explanation of what is wrong, and of what the user can do about it. */
 export interface Explanation {
   /** An identifier for programs, such as "NoReadyEndpoint". It stays the same between releases. */
-  readonly reason: string;
+  readonly reason: Reason;
   /** What happened, and why. */
   readonly message: string;
   /** What to do next. Empty if the message already says what to do. */

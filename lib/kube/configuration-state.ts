@@ -52,10 +52,11 @@ interface Summary {
 
 /** Writes the object by server-side apply, and again when it was deleted or edited. */
 export class ConfigurationStateWriter {
+  /** Watches the object. */
+  readonly informer: Informer<CustomResource>;
   readonly #options: ConfigurationStateOptions;
   readonly #queue: WorkQueue;
   readonly #corrections: CorrectionBackoff;
-  readonly #informer: Informer<CustomResource>;
   readonly #errors = new Map<string, readonly string[]>();
   #summary: Summary | undefined;
   /** Time of the last change between valid and invalid. */
@@ -68,7 +69,7 @@ export class ConfigurationStateWriter {
     const { client, clock, random, log, namespace, name } = options;
     this.#queue = new WorkQueue({ name: "configurationState", clock, random, log });
     this.#corrections = new CorrectionBackoff(clock, REWRITE_MS);
-    this.#informer = new Informer({
+    this.informer = new Informer({
       client,
       clock,
       random,
@@ -90,9 +91,9 @@ export class ConfigurationStateWriter {
    * only once.
    */
   start(): void {
-    this.#informer.start();
+    this.informer.start();
     // A restart writes nothing when the object is right already.
-    void this.#informer.whenSynced().then(() =>
+    void this.informer.whenSynced().then(() =>
       this.#queue.run(async () => {
         this.#corrections.made(KEY);
         if (!this.#isWritten() || (await this.#lacksOwner())) await this.#write();
@@ -106,7 +107,7 @@ export class ConfigurationStateWriter {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#informer.stop(), this.#queue.stop()]);
+    await Promise.all([this.informer.stop(), this.#queue.stop()]);
   }
 
   /**
@@ -138,7 +139,7 @@ export class ConfigurationStateWriter {
   }
 
   #areRefusalsWritten(): boolean {
-    const stored = this.#informer.list()[0]?.status as { refusedServices?: unknown } | undefined;
+    const stored = this.informer.list()[0]?.status as { refusedServices?: unknown } | undefined;
     return isDeepStrictEqual(stored?.refusedServices ?? [], this.#refusedServices);
   }
 
@@ -149,7 +150,7 @@ export class ConfigurationStateWriter {
 
   /** Whether the object exists without an owner, although one is known. */
   async #lacksOwner(): Promise<boolean> {
-    const hasNone = this.#informer
+    const hasNone = this.informer
       .list()
       .some(({ metadata }) => metadata.ownerReferences === undefined);
     return hasNone && (await this.#options.owner()) !== undefined;
@@ -157,7 +158,7 @@ export class ConfigurationStateWriter {
 
   #isWritten(): boolean {
     const { namespace, name } = this.#options;
-    const stored = this.#informer.get(`${namespace}/${name}`)?.status as
+    const stored = this.informer.get(`${namespace}/${name}`)?.status as
       | Partial<Summary>
       | undefined;
     return (
@@ -199,7 +200,7 @@ export class ConfigurationStateWriter {
       // With the admission plugin OwnerReferencesPermissionEnforcement, only those who may delete
       // an object may change its owners. If Kubernetes deletes it with the former one, it's
       // created again.
-      if (!isForbidden(error) || this.#informer.list().length === 0) throw error;
+      if (!isForbidden(error) || this.informer.list().length === 0) throw error;
     }
     await client.patch(
       configurationStates,
@@ -225,7 +226,7 @@ export class ConfigurationStateWriter {
   async #writeSettings(): Promise<void> {
     if (this.#summary === undefined || this.#hasWrittenSettings) return;
     const { namespace, name, settings = {} } = this.#options;
-    const stored = this.#informer.get(`${namespace}/${name}`)?.status as
+    const stored = this.informer.get(`${namespace}/${name}`)?.status as
       | Pick<ConfigurationStateOptions, "settings">
       | undefined;
     const entries = Object.entries(settings);

@@ -2,6 +2,7 @@
 
 import type { EventBody } from "../kube/objects.ts";
 import { EXCLUDE_LABEL } from "../placement/exclusion-label.ts";
+import type { Reason } from "../reasons/reasons.ts";
 import { listOf } from "../wording.ts";
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
 import { seeTroubleshooting } from "./troubleshooting.ts";
@@ -16,7 +17,7 @@ const REMOVE_UNUSABLE = "Remove it from the pool, because a Service can't use it
 
 /** A problem as the user reads it: a reason in CamelCase, a message, and what to do next. */
 export interface Fault {
-  readonly reason: string;
+  readonly reason: Reason;
   /** What happened, and why. */
   readonly message: string;
   readonly nextStep: string;

@@ -1,6 +1,6 @@
 /** Explains why connection draining or ping doesn't work, for the speaker's log and the plugin. */
 import { CHECK_POD_LIMITS } from "../child-process-advice.ts";
-import { UPDATE_PLUGIN } from "./network-faults.ts";
+import { type Fault, UPDATE_PLUGIN } from "./network-faults.ts";
 import type { NftablesProblem } from "./speaker-status.ts";
 
 const FEATURES = {
@@ -20,7 +20,7 @@ const FEATURES = {
 export function describeNftablesProblem(
   node: string,
   { feature, reason, detail = "" }: NftablesProblem,
-): { readonly reason: string; readonly message: string; readonly nextStep: string } {
+): Fault {
   const unknown = {
     reason,
     message: `The option ${feature} has a problem on node ${node}.`,

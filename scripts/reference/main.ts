@@ -6,6 +6,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { controllerFlags } from "../../controller/flags.ts";
+import { REASONS } from "../../lib/reasons/reasons.ts";
 import { speakerFlags } from "../../speaker/settings/flags.ts";
 import { limitTable } from "./limits.ts";
 import {
@@ -15,6 +16,7 @@ import {
   sharedMetrics,
   speakerMetrics,
 } from "./programs.ts";
+import { conditionTable, effectTable, findingTable } from "./reasons.ts";
 import { resourceTables } from "./resources.ts";
 import { defaults, DEFAULTS_FILE, VALUE_NAMES_FILE, valueNames, valueTables } from "./values.ts";
 
@@ -26,6 +28,11 @@ const PARTS: Readonly<Record<string, () => string>> = {
   "controller flags": () => flagTable(controllerFlags),
   "speaker flags": () => flagTable(speakerFlags),
   limits: limitTable,
+  "assigned reasons": () => conditionTable(REASONS.assigned),
+  "announced reasons": () => conditionTable(REASONS.announced),
+  findings: () => findingTable(REASONS.findings),
+  "effects of a change": () => effectTable(REASONS.change),
+  "effects of a switch": () => effectTable(REASONS.switch),
   "shared metrics": () => metricTable(sharedMetrics()),
   "controller metrics": () => metricTable(controllerMetrics()),
   "speaker metrics": () => metricTable(speakerMetrics()),

@@ -2,8 +2,8 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { describe, expect, test } from "vitest";
-import type { RefusalReason } from "../../lib/allocator/allocation.ts";
 import { ANNOTATIONS_READ } from "../../lib/config/annotations.ts";
+import { REASONS } from "../../lib/reasons/reasons.ts";
 import { referencePages, upToDate } from "./main.ts";
 import { VALUE_NAMES_FILE, valueNames, valueRows, VALUES_FILE } from "./values.ts";
 
@@ -41,23 +41,6 @@ describe("the pages that are written by hand", () => {
       ...(pages.get(page) ?? "").matchAll(/^\|(?: \w+ \|| `[\w/.]+` \| \w+ \|)? `([^`]+)` \|/gm),
     ].map(([, code = ""]) => code);
 
-  test("list every reason why a Service has no address", () => {
-    const reasons: Record<RefusalReason, true> = {
-      NoPools: true,
-      NoFreeAddress: true,
-      UnknownPool: true,
-      PoolNotAllowed: true,
-      PoolHasNoSuchFamily: true,
-      AddressNotInPool: true,
-      AddressNotInRequestedPool: true,
-      AddressesInDifferentPools: true,
-      AddressInUse: true,
-      SharingConflict: true,
-      FamilyMismatch: true,
-    };
-    expect(codes("conditions-and-events.md")).toEqual(expect.arrayContaining(Object.keys(reasons)));
-  });
-
   test("list every event that Herald records", () => {
     const reasons = [...sources.matchAll(/\btype: "(?:Normal|Warning)",\s+reason: "([^"]+)"/g)].map(
       ([, reason = ""]) => reason,
@@ -66,23 +49,9 @@ describe("the pages that are written by hand", () => {
     expect(codes("conditions-and-events.md")).toEqual(expect.arrayContaining(reasons));
   });
 
-  test("list every fault that kubectl herald finds", () => {
-    const model = globSync("{cli,lib}/diagnosis/**/*.ts", {
-      cwd: root,
-      exclude: (name) => /(\.test|-fake)\.ts$/.test(name),
-    })
-      .map((file) => readFileSync(join(root, file), "utf8"))
-      .join("\n");
-    const reasons = [
-      ...model.matchAll(
-        /\breason: (?:ready \? )?"([A-Z]\w+)"(?: : "(\w+)")?|\bunreachable\(\s*"(\w+)"/g,
-      ),
-    ].flatMap(([, ...names]) => names.filter((name) => name !== undefined));
-    expect(reasons).toEqual(
-      expect.arrayContaining(["NodeNotReady", "NoSpeaker", "NoEligibleNode", "WrongNamespace"]),
-    );
-    const listed = codes("conditions-and-events.md");
-    expect(reasons.filter((reason) => !listed.includes(reason))).toEqual([]);
+  test("list every finding that is an event too", () => {
+    const reasons = Object.keys(REASONS.events);
+    expect(codes("conditions-and-events.md")).toEqual(expect.arrayContaining(reasons));
   });
 
   test.each(["conditions-and-events.md", "log-events.md"])(

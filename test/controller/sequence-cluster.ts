@@ -123,6 +123,7 @@ export class SequenceCluster {
       log: silentLogger,
       recorder: { event: () => {} },
       namespace: NAMESPACE,
+      configurationStates: controller.state.informer,
       refusals: controller.refusals,
       isBusy: () => controller.isBusy,
     });

@@ -1,6 +1,7 @@
 /** Compares the IPs of a Service in two outcomes. */
 
 import { familyOf, formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { Reason } from "../../../lib/reasons/reasons.ts";
 import { listOf } from "../../../lib/wording.ts";
 import type { AssignedService, ClusterOutcome } from "./cluster-outcome.ts";
 import type { Effect } from "./effect.ts";
@@ -121,6 +122,6 @@ function refusalEffect(why: string, { before, after }: ComparedService): Service
   };
 }
 
-function note(reason: string, message: string): ServiceEffect {
+function note(reason: Reason, message: string): ServiceEffect {
   return { severity: "note", reason, message, nextStep: "" };
 }

@@ -10,7 +10,7 @@ import { digestOf } from "../../../lib/allocator/former-addresses.ts";
 import type { LeftAllocation } from "../../../lib/allocator/remembered-addresses.ts";
 import { recordedFormerOf } from "../../../lib/assignment/assignment-condition.ts";
 import { rememberedIn } from "../../../lib/assignment/remembered-status.ts";
-import { type Problem as Unmet, problemOf } from "../../../lib/assignment/service-plan.ts";
+import { problemOf, type UnmetRequest } from "../../../lib/assignment/service-plan.ts";
 import type { ServiceRequest } from "../../../lib/assignment/service-request.ts";
 import { statusAddresses } from "../../../lib/assignment/service-status.ts";
 import {
@@ -44,7 +44,7 @@ export interface AssignedService {
   readonly chosen: readonly string[];
   readonly pool: string | undefined;
   /** Why it doesn't get what it requests. Undefined if it does. */
-  readonly unmet: Pick<Unmet, "reason" | "message"> | undefined;
+  readonly unmet: Pick<UnmetRequest, "reason" | "message"> | undefined;
   /** For each stored IP that it may not keep: why not, in sentences. */
   readonly whyLost: ReadonlyMap<string, string>;
 }

@@ -7,6 +7,7 @@ import { compareText } from "../../../lib/compare-text.ts";
 import type { Explanation } from "../../../lib/diagnosis/explanation.ts";
 import { type CustomResource, keyOf, splitKey } from "../../../lib/kube/objects.ts";
 import { familyOf } from "../../../lib/net/ip-address.ts";
+import { isOfClass } from "../../../lib/reasons/reasons.ts";
 import { listOf } from "../../../lib/wording.ts";
 import { lossOf, type Outcomes } from "../serving/outcomes.ts";
 import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
@@ -32,9 +33,6 @@ export interface Comparison {
 }
 
 const MODES = { layer2: "in layer 2 mode", bgp: "over BGP" } as const;
-
-/** The reasons why a Service isn't announced that aren't in the user's objects. */
-const SAID_BY_REPORTS = new Set(["NoSpeaker", "NoBgpSession", "NoPods", "NoReadyEndpoint"]);
 
 /** All effects of the change, the errors first. */
 export function compareOutcomes(comparison: Comparison): Effect[] {
@@ -184,7 +182,8 @@ function unannouncedEffect(
     const { layer2, bgp } = before.serving.of(former);
     return [...layer2, ...bgp].some((each) => each === gained && !service.chosen.includes(each));
   });
-  const isError = wasServed || (hasSpeakers && !isOld && !SAID_BY_REPORTS.has(failure.reason));
+  const isError =
+    wasServed || (hasSpeakers && !isOld && !isOfClass(failure.reason, "notInManifests"));
   if (gained === undefined && !isError) return undefined;
   const { message, nextStep } = withoutGuesses(failure, service);
   const what =

@@ -2,12 +2,13 @@
 
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import type { CustomResource } from "../../../lib/kube/objects.ts";
+import type { Reason } from "../../../lib/reasons/reasons.ts";
 import { objectProblems } from "../checks/object-problems.ts";
 import { type ClusterOutcome, withoutAddresses } from "./cluster-outcome.ts";
 import type { Effect } from "./effect.ts";
 
 /** The findings whose reason has another name as an effect. */
-const EFFECT_REASONS: Readonly<Record<string, string>> = { PoolHasHostBits: "HostBits" };
+const EFFECT_REASONS: Readonly<Partial<Record<Reason, Reason>>> = { PoolHasHostBits: "HostBits" };
 
 /** Runs the checks of the objects on both outcomes, and returns the problems that are new. */
 export function newProblems(

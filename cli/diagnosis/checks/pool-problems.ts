@@ -14,6 +14,7 @@ import { pageUrl } from "../../../lib/documentation.ts";
 import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { clusterNetworkOf } from "../../../lib/placement/cluster-networks.ts";
 import { isUsableForLayer2 } from "../../../lib/placement/eligibility.ts";
+import { isOfClass } from "../../../lib/reasons/reasons.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 import { describePoolWarning } from "../../../lib/status/network-faults.ts";
 import { poolReport, type PoolReport, type PoolUse } from "../reports/pool-report.ts";
@@ -103,10 +104,10 @@ export function reportedPoolProblems(
     return warningsAbout(pool, view, services).map((warning): Problem => {
       // Suggest editing the pool only if it contains a wrong address. A warning about the pool's
       // network can also be fixed with another advertisement.
-      const hasWrongAddress = warning.reason.endsWith("InPool");
+      const hasWrongAddress = isOfClass(warning.reason, "wrongAddress");
       const command = hasWrongAddress ? { command: editPool(pool.name, namespace) } : {};
       const fault = describePoolWarning(warning, warning.node);
-      const changesAddresses = hasWrongAddress || warning.reason === "PoolOutsideNetwork";
+      const changesAddresses = hasWrongAddress || isOfClass(warning.reason, "changesAddresses");
       const nextStep = fault.nextStep + (changesAddresses ? inHelmValue : "");
       return { severity: "warning", subject, ...fault, nextStep, ...command };
     });

@@ -1,14 +1,12 @@
 /** What the prediction of one change can't cover. */
 
 import { isDeepStrictEqual } from "node:util";
+import { isOfClass, type Reason } from "../../../lib/reasons/reasons.ts";
 import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
 import { listOf } from "../../../lib/wording.ts";
 import type { ChangePrediction } from "../change/predict-change.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { Proposal } from "./proposal.ts";
-
-/** The effects that the order of two changes can decide. */
-const DEPENDS_ON_ORDER = new Set(["Conflict", "GetsAddress", "StaysPending", "ChangesAddress"]);
 
 /**
  * The limits that concern this change, each as a noun phrase.
@@ -22,7 +20,7 @@ export function notCheckedFor(
 ): string[] {
   const { before, after } = views;
   const { applied, deleted } = change;
-  const has = (reason: string): boolean => effects.some((each) => each.reason === reason);
+  const has = (reason: Reason): boolean => effects.some((each) => each.reason === reason);
   const differs = (part: (view: ClusterView) => unknown): boolean =>
     !isDeepStrictEqual(part(before), part(after));
   const changesBgp = differs(({ cluster }) => cluster.parts.bgp);
@@ -50,7 +48,8 @@ export function notCheckedFor(
       "the interfaces that advertisements name",
     ],
     [
-      applied.length + deleted.length > 1 && [...DEPENDS_ON_ORDER].some(has),
+      applied.length + deleted.length > 1 &&
+        effects.some(({ reason }) => isOfClass(reason, "dependsOnOrder")),
       "what depends on the order in which the objects arrive",
     ],
     [passwords.length > 0, `the password of BGPPeer ${listOf(passwords)}`],

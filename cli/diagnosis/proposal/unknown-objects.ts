@@ -2,6 +2,8 @@
 
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { type CustomResource, keyOf } from "../../../lib/kube/objects.ts";
+import { isOfClass, type Reason } from "../../../lib/reasons/reasons.ts";
+import type { ReasonClass } from "../../../lib/reasons/row.ts";
 import { fieldsOf, textOf } from "../../../lib/status/parse-statuses.ts";
 import { listOf } from "../../../lib/wording.ts";
 import type { Effect } from "../change/effect.ts";
@@ -29,15 +31,11 @@ const SERVICE_FIELDS = new Set([
   "loadBalancerIP",
 ]);
 
-const PENDING = ["StaysPending", "RequestRefused", "ExternalIpConflict"];
-const ADDRESSES = [...PENDING, "LosesAddress", "ChangesAddress", "Conflict"];
-const TRAFFIC = ["NoLongerAnnounced", "NotAnnounced", "LosesMode", "Conflict"];
-
 /** The errors in the rest of a change that the real value of an object can prevent. */
-const PREVENTABLE: Readonly<Partial<Record<ChangeableList, readonly string[]>>> = {
-  services: PENDING,
-  pools: ADDRESSES,
-  namespaces: ADDRESSES,
+const PREVENTABLE: Readonly<Partial<Record<ChangeableList, ReasonClass>>> = {
+  services: "ofRequests",
+  pools: "ofAddresses",
+  namespaces: "ofAddresses",
 };
 
 /** An object that can't be judged. The prediction leaves it as the cluster has it. */
@@ -107,17 +105,16 @@ export function withDoubts(
   effects: readonly Effect[],
   unknown: readonly UnknownObject[],
 ): Effect[] {
-  const preventable = new Set(
-    unknown.flatMap(({ list, stored }) =>
+  const isPreventable = (reason: Reason): boolean =>
+    unknown.some(({ list, stored }) =>
       // Other resources can refer to a new one, or it can replace one that is pruned.
       stored.length === 0 && isConfiguration(list)
-        ? [...ADDRESSES, ...TRAFFIC, "Invalid"]
-        : (PREVENTABLE[list] ?? TRAFFIC),
-    ),
-  );
+        ? isOfClass(reason, "ofAddresses") || isOfClass(reason, "ofTraffic") || reason === "Invalid"
+        : isOfClass(reason, PREVENTABLE[list] ?? "ofTraffic"),
+    );
   const nextStep = "That can depend on an object that isn't known. Resolve that one first.";
   return effects.map((effect) =>
-    effect.severity === "error" && preventable.has(effect.reason)
+    effect.severity === "error" && isPreventable(effect.reason)
       ? { ...effect, severity: "unknown", nextStep }
       : effect,
   );

@@ -6,6 +6,7 @@
 
 import { isAbout, type Problem } from "../../../lib/diagnosis/problem.ts";
 import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
+import { isOfClass } from "../../../lib/reasons/reasons.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { assignmentConditionOf } from "./service-report.ts";
 
@@ -56,11 +57,6 @@ function relationTo(key: string, { services, cluster }: ClusterView): (each: Pro
   };
 }
 
-/**
- * The controller's reasons for refusing a Service an address which mean that another Service has
- * that address. A problem of a pool is then not the cause.
- */
-const TAKEN = new Set(["AddressInUse", "SharingConflict"]);
 const ANNOUNCING_KINDS = new Set([
   "L2Advertisement",
   "BGPAdvertisement",
@@ -76,9 +72,7 @@ function mayWithholdAddress(
 ): boolean {
   if (kind !== "IPAddressPool") return !ANNOUNCING_KINDS.has(kind);
   if (reason === "PoolFull") return refusal === "NoFreeAddress";
-  const isPoolIgnored = reason === "ConfigurationError" || reason === "WrongNamespace";
-  const isAddressTaken = refusal !== undefined && TAKEN.has(refusal);
-  return isPoolIgnored && !isAddressTaken;
+  return isOfClass(reason, "ignoredResource") && !isOfClass(refusal, "addressTaken");
 }
 
 interface Advertisement {

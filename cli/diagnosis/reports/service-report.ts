@@ -1,6 +1,7 @@
 /** The state of one Service: its addresses, the nodes that announce it, and its problem. */
 import { IP_ALLOCATED_FROM_POOL } from "../../../lib/config/annotations.ts";
 import { ADDRESS_ASSIGNED } from "../../../lib/config/service-conditions.ts";
+import { hasSpeakerJustEnded } from "../../../lib/diagnosis/cluster/restarts.ts";
 import { reportAbout } from "../../../lib/diagnosis/cluster/speaker-reports.ts";
 import type { Explanation } from "../../../lib/diagnosis/explanation.ts";
 import { helmValueAdvice } from "../../../lib/diagnosis/helm-value-advice.ts";
@@ -10,7 +11,7 @@ import {
   lostPodsOf,
 } from "../../../lib/diagnosis/reachability/lost-pods.ts";
 import { reachabilityOf } from "../../../lib/diagnosis/reachability/reachability.ts";
-import type { Unreachable } from "../../../lib/diagnosis/reachability/result.ts";
+import { type Unreachable, untested } from "../../../lib/diagnosis/reachability/result.ts";
 import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
 import {
   describeStaleRoutes,
@@ -18,11 +19,13 @@ import {
 } from "../../../lib/diagnosis/reachability/stale-routes.ts";
 import { misplacedAdvertisementAdvice } from "../../../lib/diagnosis/reachability/unadvertised.ts";
 import { type Condition, keyOf, type Service } from "../../../lib/kube/objects.ts";
+import { isOfClass, type Reason, storedReason } from "../../../lib/reasons/reasons.ts";
 import { shell } from "../../../lib/shell-command.ts";
-import { heraldPodsOf, listPodsCommand } from "../../../lib/status/herald-pods.ts";
+import { listPodsCommand } from "../../../lib/status/herald-pods.ts";
 import { describeLeaderReason } from "../../../lib/status/leader-reasons.ts";
 import type { LeaderStatus } from "../../../lib/status/parse-statuses.ts";
 import { describeRefusedStatus, refusedServicesOf } from "../../../lib/status/refused-services.ts";
+import { listOf } from "../../../lib/wording.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
 import { takeoverEntryOf, historyOf, type TimelineEntry } from "../view/timeline.ts";
 
@@ -144,17 +147,26 @@ type State = Pick<
  * went down proves nothing.
  */
 function withDownNodes(before: State, entry: ServiceEntry, view: ClusterView): State {
-  const isExplained = before.problem !== undefined && before.state !== "uncertain";
-  if (isExplained) return before;
-
   const lostPods = lostPodsOf(entry, view.downNodes);
+  const isExplained = before.problem !== undefined && before.state !== "uncertain";
+  const hasLostAll = lostPods !== undefined && lostPods.lost === lostPods.ready;
+  if (isExplained) return hasLostAll ? { ...before, lostPods } : before;
   if (lostPods !== undefined) {
-    const state = lostPods.lost < lostPods.ready ? "degraded" : "unreachable";
-    return { state, summary: describeLostPods(lostPods), lostPods };
+    return { state: "degraded", summary: describeLostPods(lostPods), lostPods };
   }
   const staleRoutes = view.staleRoutes.get(entry.info.key);
-  if (staleRoutes === undefined) return before;
+  if (staleRoutes === undefined) return withUnheardNodes(before, entry, view);
   return { state: "degraded", summary: describeStaleRoutes(staleRoutes), staleRoutes };
+}
+
+/** Takes back a passed test if it can be older than the loss of a node that has pods. */
+function withUnheardNodes(before: State, entry: ServiceEntry, { cluster }: ClusterView): State {
+  const doubted = lostPodsOf(entry, cluster.parts.unheardNodes);
+  if (doubted === undefined || before.state !== "reachable") return before;
+  const { why, message } = untested(
+    `the speakers get no answer from ${listOf(doubted.nodes)}, where the Service has pods`,
+  );
+  return { state: "untested", summary: message, whyNotTested: why };
 }
 
 function stateOf(entry: ServiceEntry, view: ClusterView): State {
@@ -179,21 +191,10 @@ function stateOf(entry: ServiceEntry, view: ClusterView): State {
 
 /** Whether a speaker's pod was replaced so recently that routers can still have its routes. */
 function mayHaveKeptRoutes({ keptRoutes }: Unreachable, { snapshot }: ClusterView): boolean {
-  if (keptRoutes === undefined) return false;
-  const since = Date.parse(snapshot.at) - keptRoutes.seconds * 1000;
-  return heraldPodsOf(snapshot.pods, "speaker").some(({ metadata, spec }) => {
-    const replacedAt = metadata.deletionTimestamp ?? metadata.creationTimestamp ?? "";
-    return keptRoutes.nodes.includes(spec?.nodeName ?? "") && Date.parse(replacedAt) > since;
-  });
+  return (
+    keptRoutes !== undefined && hasSpeakerJustEnded(keptRoutes.nodes, keptRoutes.seconds, snapshot)
+  );
 }
-
-/** The reasons of a Service's problems whose advice can change the addresses of a pool. */
-const CHANGES_ADDRESSES = new Set([
-  "AddressConflict",
-  "AddressNotInPool",
-  "BroadcastAddress",
-  "NoRoute",
-]);
 
 /**
  * Completes the advice that the controller also writes into the Service's condition, with what only
@@ -211,7 +212,7 @@ function withFullAdvice(
     if (advertisements.some(({ pools }) => pools.includes(pool))) return problem;
     return { ...problem, ...misplacedAdvertisementAdvice(pool, view.cluster, view.environment) };
   }
-  if (!CHANGES_ADDRESSES.has(problem.reason)) return problem;
+  if (!isOfClass(problem.reason, "changesAddresses")) return problem;
   return { ...problem, nextStep: problem.nextStep + helmValueAdvice(view.snapshot.pools, pool) };
 }
 
@@ -221,12 +222,12 @@ function withProblem(state: State["state"], explanation: Explanation): State {
   return { state, summary: message, problem };
 }
 
-function isStarting(reason: string, entry: ServiceEntry, { snapshot }: ClusterView): boolean {
+function isStarting(reason: Reason, entry: ServiceEntry, { snapshot }: ClusterView): boolean {
   const { creationTimestamp } = entry.object.metadata;
   if (creationTimestamp === undefined || entry.serving.any) return false;
   const ageMs = Date.parse(snapshot.at) - Date.parse(creationTimestamp);
   const isNew = ageMs >= 0 && ageMs < PODS_START_MS;
-  return isNew && (reason === "NoPods" || reason === "NoReadyEndpoint");
+  return isNew && isOfClass(reason, "lacksPods");
 }
 
 /** Explains why the API server refuses to update the Service's status, if it does. */
@@ -247,7 +248,7 @@ function explainPending(service: Service, view: ClusterView): Explanation {
   if (condition?.status === "False") {
     const { reason, message } = condition;
     // The message names the fixes. Only the user knows whether the request or the pool is wrong.
-    return { reason, message, nextStep: "" };
+    return { reason: storedReason(reason), message, nextStep: "" };
   }
   return {
     reason: "NotAssignedYet",

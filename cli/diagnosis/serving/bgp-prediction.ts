@@ -3,6 +3,7 @@ import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { type BgpConfig, parseBgp, resourcesForNode } from "../../../lib/config/bgp/parse-bgp.ts";
 import { configText } from "../../../lib/config/config.ts";
 import { matchesAny } from "../../../lib/config/label-selector.ts";
+import { bgpResourcesOf } from "../../../lib/diagnosis/cluster/parse-cluster.ts";
 import { familyBits, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { backupLevelOf } from "../../../lib/placement/backup-routes.ts";
 import {
@@ -16,7 +17,7 @@ import { routesOfNode } from "../../../lib/placement/node-routes.ts";
 import { reaches } from "../../../lib/placement/route-peers.ts";
 import { formatPrefix, prefixOf } from "../../../lib/placement/route.ts";
 import { parseIngress } from "../../../lib/placement/service-pool.ts";
-import { bgpResourcesOf, type ClusterView } from "../view/cluster-view.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A node, and the BGP configuration as its speaker reads it. */
 export interface BgpNode {

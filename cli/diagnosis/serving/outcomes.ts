@@ -14,7 +14,7 @@ import { explainFailure, explainLostRoutes } from "./failures.ts";
 import { LeaderPrediction } from "./leader-prediction.ts";
 
 /** Whether a Service is served. All addresses are canonical text. */
-export interface Outcome {
+export interface ServiceOutcome {
   readonly addresses: readonly string[];
   /** The addresses that are served in layer 2 mode. */
   readonly layer2: readonly string[];
@@ -38,7 +38,7 @@ export class Outcomes {
   readonly bgp: BgpPrediction;
   readonly #nextHops = new Map<string, readonly string[]>();
   readonly #elections = new Map<string, LeaderPrediction>();
-  readonly #outcomes = new Map<string, Outcome>();
+  readonly #outcomes = new Map<string, ServiceOutcome>();
 
   constructor(view: ClusterView) {
     this.view = view;
@@ -46,7 +46,7 @@ export class Outcomes {
   }
 
   /** The outcome of a Service ("namespace/name"). It's empty unless Herald has given it an IP. */
-  of(key: string): Outcome {
+  of(key: string): ServiceOutcome {
     const outcome = this.#outcomes.get(key) ?? this.#compute(this.view.services.get(key));
     this.#outcomes.set(key, outcome);
     return outcome;
@@ -103,7 +103,7 @@ export class Outcomes {
     return nodes;
   }
 
-  #compute(entry: ServiceEntry | undefined): Outcome {
+  #compute(entry: ServiceEntry | undefined): ServiceOutcome {
     if (entry === undefined) return { addresses: [], layer2: [], bgp: [], unserved: [] };
     const addresses = addressesOf(entry);
     // A comparison seldom needs both modes of the earlier state.

@@ -159,7 +159,7 @@ describe("a planned move", () => {
     [
       "the Service isn't reachable",
       { endpointSlices: [], l2Statuses: [] },
-      /^The Service has no running pods/,
+      /^No running pod matches/,
     ],
     [
       "the address is announced over BGP",

@@ -8,6 +8,7 @@ import { reachabilityOf } from "../../../lib/diagnosis/reachability/reachability
 import type { SelectingResource } from "../../../lib/diagnosis/reachability/unmatched-selectors.ts";
 import { announcementsOf } from "../../../lib/placement/bgp-routes.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
+import { causesOf, isOfClass, type Reason } from "../../../lib/reasons/reasons.ts";
 import { heraldPodsOf } from "../../../lib/status/herald-pods.ts";
 import { leaderStatus } from "../../../lib/status/parse-statuses.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -18,43 +19,6 @@ export interface Finding extends Problem {
   /** The other problems that go away when this one is fixed. */
   readonly related: readonly Problem[];
 }
-
-/**
- * For the reason of a Service's problem, the reasons of other objects' problems that can cause it.
- * For example, a router's BgpSessionDown causes a Service's NoBgpSession.
- */
-const CAUSES: ReadonlyMap<string, readonly string[]> = new Map([
-  ["NoBgpSession", ["BgpSessionDown"]],
-  ["NoSpeaker", ["SpeakersForbidden", "ImageMissing", "NoSpeaker"]],
-  ["NotAssignedYet", ["MetalLBRuns", "NoController"]],
-  ["NoPools", ["NoPools"]],
-  ["StaleRules", ["KubeProxyFails"]],
-  ["StatusContested", ["ServiceLBRuns"]],
-  ["UnexpectedARPReply", ["KubeProxyWithoutStrictArp"]],
-]);
-
-/**
- * Problems with these reasons aren't grouped by their fix: each has its own cause, although the fix
- * reads the same.
- */
-const INDEPENDENT = new Set([
-  "AddressConflict",
-  "BgpSessionDown",
-  "ConfigurationError",
-  "ExternalIpConflict",
-  "GatewayInPool",
-  "NoNodeSelected",
-  "OnlyExcludedNodes",
-  "PoolInsideNetwork",
-  "PoolOutsideNetwork",
-  "UnknownAnnotation",
-  "AnnotationAsLabel",
-]);
-
-/** The reasons of problems that a failed node causes if any affected pod is on that node. */
-const WITH_ANY_POD = new Set(["SomeConnectionsFail", "ConnectionTimeout", "NotForwarded"]);
-/** The reasons of problems that failed nodes cause only if all affected pods are on such nodes. */
-const WITH_ALL_PODS = new Set(["NoReadyEndpoint", "NoSpeaker", "NoController", "NotAnnouncedYet"]);
 
 /**
  * Groups the problems by their cause. Errors come first, and otherwise the order of the problems
@@ -74,7 +38,8 @@ export function findingsOf(problems: readonly Problem[], view: ClusterView): Fin
 
 /** A key that is equal for problems that the same action fixes. */
 function fixKeyOf({ reason, message, nextStep, command }: Problem): string {
-  if (INDEPENDENT.has(reason) || nextStep === "") return JSON.stringify([reason, message, command]);
+  const isIndependent = isOfClass(reason, "independent") || nextStep === "";
+  if (isIndependent) return JSON.stringify([reason, message, command]);
   // The command names one Service, but speakers that are behind are so with all of them.
   if (reason === "NotAnnouncedYet") return JSON.stringify([nextStep, reason]);
   // Problems with the same advice and command have the same fix. If there is no command, their
@@ -92,11 +57,11 @@ function causeFinder(
    * Returns the problem with one of these reasons, if there is exactly one. With several, nothing
    * shows which of them is the cause.
    */
-  const only = (reasons: readonly string[] = []): Problem | undefined => {
+  const only = (reasons: readonly Reason[]): Problem | undefined => {
     const [first, second] = candidates.filter(({ reason }) => reasons.includes(reason));
     return second === undefined ? first : undefined;
   };
-  const about = ({ kind, name }: Problem["subject"], wanted: string): Problem | undefined =>
+  const about = ({ kind, name }: Problem["subject"], wanted: Reason): Problem | undefined =>
     candidates.find(
       ({ reason, subject }) => reason === wanted && subject.kind === kind && subject.name === name,
     );
@@ -127,7 +92,10 @@ function causeFinder(
     const nodes = nodesOf(problem);
     const lost = nodes.filter((node) => node !== undefined && failed.has(node)).length;
     if (lost === 0) return false;
-    return WITH_ANY_POD.has(reason) || (WITH_ALL_PODS.has(reason) && lost === nodes.length);
+    return (
+      isOfClass(reason, "ofAnyLostPod") ||
+      (isOfClass(reason, "ofAllLostPods") && lost === nodes.length)
+    );
   };
   return (problem) => {
     if (isExplainedBy(problem, view.downNodes)) return only(["NodeDown"]);
@@ -139,7 +107,7 @@ function causeFinder(
     if (problem.reason === "NoEligibleNode") {
       return candidates.find((each) => keepsUnannounced(each, problem, view));
     }
-    return problem.subject.kind === "Service" ? only(CAUSES.get(problem.reason)) : undefined;
+    return problem.subject.kind === "Service" ? only(causesOf(problem.reason)) : undefined;
   };
 }
 

@@ -73,3 +73,16 @@ test("the advice for a node without an interface is about that node's advertisem
   expect(message).toMatch(/^node2 .* L2Advertisement: eth9\.$/);
   expect(command).toBe("kubectl edit l2advertisements.metallb.io b --namespace metallb-system");
 });
+
+test("the problem for a wrong network shows the interface's address of the VIP's family", () => {
+  const interfaces = [
+    { name: "eth0", addresses: ["10.0.0.11/24"] },
+    { name: "eth1", addresses: ["fd09::11/64", "10.9.0.11/24"] },
+  ];
+  const changes = {
+    l2Advertisements: [resource("lan", { interfaces: ["eth1"] })],
+    l2Statuses: [l2Status("web", "node1", "FirstInRank", "NoHost")],
+    speakerStatuses: [speakerStatus("node1", { interfaces })],
+  };
+  expect(webWith(changes)).toContain("only on eth1 (10.9.0.11/24), but");
+});

@@ -44,7 +44,7 @@ describe("a Service that no node announces", () => {
           resource("layer2", { serviceSelectors: [{ matchLabels: { tier: "front" } }] }),
         ],
       },
-      /^NoAdvertisement: "layer2" would announce pool "pool", but its serviceSelectors don't match/,
+      /^NoAdvertisement: L2Advertisement "layer2" would announce IPAddressPool "pool", but its/,
     ],
     [
       "it has a sharing key, and no advertisement",
@@ -67,7 +67,7 @@ describe("a Service that no node announces", () => {
     [
       "it has no pods",
       { endpointSlices: [endpoints("web")] },
-      /^NoPods: The Service has no running pods.* to zero, nothing is wrong.* \(app=web\)\./,
+      /^NoPods: No running pod matches the Service's selector app=web,.* to zero, nothing is wrong/,
     ],
     [
       "no node is selected",

@@ -1,22 +1,12 @@
 /** A snapshot, parsed and indexed once for all reports and checks. */
 import { isDeepStrictEqual } from "node:util";
 import { compareText } from "../../../lib/compare-text.ts";
-import { type BgpResources, parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
 import type { FieldError } from "../../../lib/config/config.ts";
-import { parseConfig } from "../../../lib/config/parse-config.ts";
-import {
-  ClusterInfo,
-  type ClusterParts,
-  localSharersOf,
-} from "../../../lib/diagnosis/cluster/cluster-info.ts";
+import type { ClusterInfo } from "../../../lib/diagnosis/cluster/cluster-info.ts";
 import type { Environment } from "../../../lib/diagnosis/cluster/environment.ts";
-import {
-  isDown,
-  hasStaleBgpStatuses,
-  isAnnouncedPerController,
-  keepsVips,
-  mayBeProxied,
-} from "../../../lib/diagnosis/cluster/restarts.ts";
+import { Leaders } from "../../../lib/diagnosis/cluster/leaders.ts";
+import { parseCluster } from "../../../lib/diagnosis/cluster/parse-cluster.ts";
+import { hasStaleBgpStatuses, isStillProxied } from "../../../lib/diagnosis/cluster/restarts.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { sentRoutes } from "../../../lib/diagnosis/reachability/bgp.ts";
 import {
@@ -30,30 +20,15 @@ import {
 import { keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { AddressTable, type TableChange } from "../../../lib/placement/address-table.ts";
 import { eligibilityOf } from "../../../lib/placement/eligibility.ts";
-import { externalIpUsers } from "../../../lib/placement/external-ips.ts";
-import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
-import { controllerSettingsOf } from "../../../lib/status/controller-settings.ts";
-import {
-  type DownNodes,
-  downNodesOf,
-  reportsWithLiveKubeletOf,
-  reportsOf,
-  unreachableNodesOf,
-} from "../../../lib/status/down-nodes.ts";
-import { type SpeakerSummary, speakerSummaryOf } from "../../../lib/status/herald-pods.ts";
-import {
-  leaderAmong,
-  statusUpdaterOf,
-  unreachableReportCounterOf,
-} from "../../../lib/status/leader.ts";
+import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
+import type { DownNodes } from "../../../lib/status/down-nodes.ts";
+import type { SpeakerSummary } from "../../../lib/status/herald-pods.ts";
 import {
   leaderStatus,
   type LeaderStatus,
   routeStatus,
   type RouteStatus,
-  sessionStatus,
 } from "../../../lib/status/parse-statuses.ts";
-import { withoutStaleReports } from "../../../lib/status/speaker-status.ts";
 import { movesOf, type TimelineEntry } from "./timeline.ts";
 
 /** A Service of type LoadBalancer that Herald handles. */
@@ -98,16 +73,6 @@ export interface ClusterView {
   readonly moves: ReadonlyMap<string, readonly TimelineEntry[]>;
 }
 
-const UNKNOWN_SESSION = {
-  state: "Unknown",
-  since: undefined,
-  prefixesSent: 0,
-  nextHops: {},
-  bfd: "Unknown",
-  reason: undefined,
-  lastError: undefined,
-};
-
 /** Speakers that don't run yet, or not now. */
 export interface AssumedSpeakers {
   /** The nodes that have a ready speaker. */
@@ -126,12 +91,6 @@ export function viewWithSpeakers(snapshot: Snapshot, assumed: AssumedSpeakers): 
   return viewOf({ ...snapshot, ...statuses }, speakers);
 }
 
-/** The resources from which the speakers read their BGP configuration. */
-export function bgpResourcesOf(snapshot: Snapshot): BgpResources {
-  const { bgpPeers, bgpAdvertisements, communities, bfdProfiles, pools } = snapshot;
-  return { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools };
-}
-
 /**
  * Parses and indexes the objects of a snapshot.
  *
@@ -144,36 +103,10 @@ export function viewOf(
   assumed: Partial<SpeakerSummary> = {},
   previous?: ClusterView,
 ): ClusterView {
-  const speakerStatuses = withoutStaleReports(stored.speakerStatuses, stored.pods);
+  const { cluster, errors } = parseCluster(stored, { assumed, previous: previous?.cluster });
+  const { speakerStatuses, downNodes, unreachableNodes } = cluster.parts;
   const snapshot = { ...stored, speakerStatuses };
-  const nodes = snapshot.nodes.map(nodeInfo);
-  const { notReady, speakers: actual, downNodes, unreachableNodes } = livenessOf(snapshot);
-  const speakers = { ...actual, ...assumed };
-  const config = parseConfig(snapshot, previous?.cluster.parts.config);
-  const bgp = parseBgp(
-    bgpResourcesOf(snapshot),
-    nodes.map(({ labels }) => labels),
-    previous?.cluster.parts.bgp,
-  );
-  const reported = snapshot.bgpSessions.map(sessionStatus);
-  const sessions = reported.map((session) =>
-    hasStaleBgpStatuses(session.node, { speakers, notReady, sessions: reported })
-      ? { ...session, ...UNKNOWN_SESSION }
-      : session,
-  );
-  const leaders = leaderStatusesOf(snapshot, { speakers, notReady, sessions });
-  const cluster = new ClusterInfo({
-    namespace: snapshot.namespace,
-    nodes,
-    notReady,
-    config: config.config,
-    bgp: bgp.config,
-    sessions,
-    speakers,
-    speakerStatuses: snapshot.speakerStatuses,
-    externalIpUsers: externalIpUsers(snapshot.services, speakers.settings.loadBalancerClass),
-    localSharers: localSharersOf(snapshot.services, snapshot.bgpStatuses),
-  });
+  const leaders = leaderStatusesOf(snapshot, cluster);
   const services = entriesOf(snapshot, cluster, leaders, previous);
   const table = tableOf(services, cluster);
   return {
@@ -182,7 +115,7 @@ export function viewOf(
     downNodes,
     staleRoutes: staleRoutesOf(snapshot, cluster.parts, downNodes),
     unreachableNodes,
-    errors: [...config.errors, ...bgp.errors],
+    errors,
     services,
     table,
     leaders: leadersOf(leaders, table),
@@ -191,62 +124,22 @@ export function viewOf(
 }
 
 /**
- * Finds out which nodes and speakers work, by combining Kubernetes' view with the speakers'
- * reports.
- */
-function livenessOf(
-  snapshot: Snapshot,
-): Pick<ClusterParts, "speakers" | "notReady"> &
-  Pick<ClusterView, "downNodes" | "unreachableNodes"> {
-  const controller = controllerSettingsOf(snapshot.configurationStates);
-  const speakers = speakerSummaryOf(snapshot, controller);
-  const withLiveKubelet = reportsWithLiveKubeletOf(snapshot.configurationStates);
-  const reports = reportsOf(snapshot.speakerStatuses, withLiveKubelet);
-  const notReady = snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name);
-  // No speaker is left to report the last node. Once Kubernetes knows, its word is enough.
-  const unplugged = new Map(
-    [...(snapshot.unplugged ?? [])].filter(
-      ([node]) => !isDown(node, { speakers, notReady: new Set(notReady) }),
-    ),
-  );
-  const voted = [...unplugged, ...downNodesOf(reports, speakers.ready.difference(unplugged))];
-  const names = new Set(snapshot.nodes.map(({ metadata }) => metadata.name));
-  const downNodes = new Map(voted.filter(([node]) => names.has(node)));
-  const ready = [...speakers.ready].filter((node) => !downNodes.has(node));
-  const unreachable = [...unreachableNodesOf(reports, speakers.ready)].filter(
-    (node) => names.has(node) && !notReady.includes(node),
-  );
-  return {
-    downNodes,
-    unreachableNodes: unreachable.toSorted(),
-    notReady: new Set([...notReady, ...downNodes.keys()]),
-    speakers: { ...speakers, ready: new Set(ready) },
-  };
-}
-
-/**
  * Returns the ServiceL2Status of each Service's current leader, by "namespace/name". It leaves out
  * the statuses that a failed speaker has left behind.
  */
 function leaderStatusesOf(
-  { l2Statuses, speakerStatuses, services, pods }: Snapshot,
-  nodes: Pick<ClusterParts, "speakers" | "notReady" | "sessions">,
+  snapshot: Snapshot,
+  { parts }: ClusterInfo,
 ): ReadonlyMap<string, LeaderStatus> {
-  const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
-  const countUnreachableReports = unreachableReportCounterOf(speakerStatuses, nodes.speakers.ready);
-  const counts = ({ node, service }: LeaderStatus): boolean => {
-    if (keepsVips(node, nodes, countUnreachableReports)) return true;
-    if (!mayBeProxied(node, nodes)) return false;
-    const object = servicesByKey.get(service);
-    return object === undefined || isAnnouncedPerController(object, pods);
-  };
-  const update = statusUpdaterOf(speakerStatuses, nodes.speakers.ready);
-  const byService = Map.groupBy(l2Statuses.map(leaderStatus), ({ service }) => service);
-  const leaders = [...new Set([...byService.keys(), ...servicesByKey.keys()])].flatMap((key) => {
-    const statuses = update(key, byService.get(key) ?? []);
-    return leaderAmong(statuses.filter(counts), countUnreachableReports) ?? [];
+  const services = new Map(snapshot.services.map((service) => [keyOf(service), service]));
+  const statuses = Map.groupBy(snapshot.l2Statuses.map(leaderStatus), ({ service }) => service);
+  const leaders = new Leaders(parts);
+  const found = [...new Set([...statuses.keys(), ...services.keys()])].flatMap((key) => {
+    const trustsProxy = (node: string): boolean =>
+      isStillProxied(node, services.get(key), snapshot);
+    return leaders.of(key, statuses.get(key) ?? [], trustsProxy) ?? [];
   });
-  return new Map(leaders.map((status) => [status.service, status]));
+  return new Map(found.map((status) => [status.service, status]));
 }
 
 function entriesOf(

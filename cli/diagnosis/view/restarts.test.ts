@@ -45,6 +45,23 @@ describe("the status of a leader without a ready speaker", () => {
     expect(leaderWith({})).toBe("node1");
   });
 
+  test.each(["ConnectionRefused", "NoAnswer", "BroadcastAddress", "NoTargetPort"])(
+    "counts while the condition is False with %s, which a node announces",
+    (reason) => expect(leaderWith({ services: [serviceWith("False", reason)] })).toBe("node1"),
+  );
+
+  test.each([
+    ["11:59:50", "node1"],
+    ["11:59:30", undefined],
+  ])("with an address conflict and a new pod at %s, names %s", (time, expected) => {
+    const pending = pod("speaker", "node1", "Pending");
+    const metadata = { ...pending.metadata, creationTimestamp: `2026-01-01T${time}Z` };
+    const pods = [CONTROLLER, OTHER_SPEAKER, { ...pending, metadata }];
+    expect(leaderWith({ pods, services: [serviceWith("False", "AddressConflict")] })).toBe(
+      expected,
+    );
+  });
+
   test("counts while its kubelet is silent, and the other speakers leave it the VIP", () => {
     expect(leaderWith(SILENT_KUBELET)).toBe("node1");
   });

@@ -49,3 +49,9 @@ test("leaves out a first election, but not a failover from an unknown node", () 
   const incidents = incidentsOf([unknown, { ...unknown, reason: "FirstInRank" }]);
   expect(incidents).toMatchObject([{ message: "a failed over from another node to node2." }]);
 });
+
+test("calls an election after a blackout a failover, because nothing was handed over", () => {
+  expect(incidentsOf([move(10, "a", { reason: "FirstInRank" })])).toMatchObject([
+    { isFailover: true, message: "a failed over from node1 to node2." },
+  ]);
+});

@@ -59,10 +59,15 @@ function incidentOf(moves: Burst): Incident {
   return {
     at,
     from,
-    isFailover: reason === FAILOVER,
+    isFailover: isFailover(reason),
     message: describe(moves),
     moves: moves.map(({ service, to }) => ({ service, to })),
   };
+}
+
+/** An election that follows another leader means that the node left without a handover. */
+function isFailover(reason: string | undefined): boolean {
+  return reason === FAILOVER || reason === "FirstInRank";
 }
 
 function describe(moves: Burst): string {
@@ -77,7 +82,7 @@ function describe(moves: Burst): string {
     : namesOrCount(names, "Service");
   const subject = isCut ? what.replace("at", "At") : what;
   const where = namesOrCount([...targets], "node");
-  if (reason === FAILOVER) return `${subject} failed over from ${from} to ${where}.`;
+  if (isFailover(reason)) return `${subject} failed over from ${from} to ${where}.`;
   if (reason === "HandedOver") return `${from} handed ${what} over to ${where}.`;
   return `${subject} moved from ${from} to ${where}.`;
 }

@@ -11,17 +11,15 @@ import {
 } from "../../placement/eligibility.ts";
 import type { ExternalIpUser } from "../../placement/external-ips.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
-import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { type RouteStatus, routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
+import type { Liveness } from "./liveness.ts";
 import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
 
 /** The parsed objects from which a `ClusterInfo` is built. */
-export interface ClusterParts {
+export interface ClusterParts extends Liveness {
   /** Herald's own namespace. */
   readonly namespace: string;
   readonly nodes: readonly NodeInfo[];
-  /** Names of the nodes that Kubernetes reports as not ready, or that are known to be down. */
-  readonly notReady: ReadonlySet<string>;
   /** The pools and L2Advertisements, without the resources that have errors. */
   readonly config: Config;
   readonly bgp: BgpConfig;
@@ -31,7 +29,6 @@ export interface ClusterParts {
    */
   readonly arePeersUnknown?: true;
   readonly sessions: readonly SessionStatus[];
-  readonly speakers: SpeakerSummary;
   readonly speakerStatuses: readonly CustomResource[];
   /** For each IP, the Services that use it without Herald, for example in `spec.externalIPs`. */
   readonly externalIpUsers: ReadonlyMap<string, readonly ExternalIpUser[]>;

@@ -1,7 +1,7 @@
 /** Finds the addresses of a Service that a node can't announce with its interfaces. */
 import type { L2Advertisement } from "../../config/config.ts";
 import { matchesAny } from "../../config/label-selector.ts";
-import { isIpv6, rangeContains, tryParseIpAddress } from "../../net/ip-address.ts";
+import { familyOf, isIpv6, rangeContains, tryParseIpAddress } from "../../net/ip-address.ts";
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import { advertisementsFor } from "../../placement/service-pool.ts";
 import { shell, type ShellCommand } from "../../shell-command.ts";
@@ -54,7 +54,10 @@ export function explainWrongInterface(
   }
   const described = interfaces
     .filter(({ name }) => allowed.has(name))
-    .map(({ name, addresses = [] }) => `${name} (${addresses[0] ?? "no address"})`);
+    .map(({ name, addresses = [] }) => {
+      const own = addresses.find((each) => isIpv6(each) === isIpv6(address));
+      return `${name} (${own ?? `no ${familyOf(address)} address`})`;
+    });
   const used = listOf(described.length > 0 ? described : [...allowed]);
   return {
     message:

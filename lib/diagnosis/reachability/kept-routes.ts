@@ -50,7 +50,10 @@ export function describeKeptRoutes(times: RestartTimes | undefined): string {
 }
 
 function timesOfSessions(sessions: readonly SessionStatus[]): RestartTimes | undefined {
-  const established = sessions.filter(({ state }) => state === "Established");
+  // A session that a speaker has left behind still shows the time that the router has agreed to.
+  const established = sessions.filter(
+    ({ state, restartTimeSeconds }) => state === "Established" || restartTimeSeconds !== undefined,
+  );
   if (established.length === 0) return DEFAULT_RESTART;
   const times = established
     .flatMap(({ restartTimeSeconds }) => restartTimeSeconds ?? [])

@@ -1,6 +1,7 @@
 /** Pods that Kubernetes still sends connections to, although their node is down. */
 import type { DownNodes } from "../../status/down-nodes.ts";
 import { countOf, listOf } from "../../wording.ts";
+import { type Unreachable, unreachable } from "./result.ts";
 import type { ServiceState } from "./service-state.ts";
 
 /** The pods of one Service that still count as ready on nodes that are down. */
@@ -19,7 +20,7 @@ export interface LostPods {
  */
 export function lostPodsOf(
   { info, serving }: Pick<ServiceState, "info" | "serving">,
-  downNodes: DownNodes,
+  downNodes: DownNodes | ReadonlySet<string>,
 ): LostPods | undefined {
   const countOn = (names: readonly string[]): number =>
     names.reduce((sum, node) => sum + (serving.nodes.get(node) ?? 0), 0);
@@ -41,4 +42,21 @@ export function describeLostPods({ nodes, lost, ready }: LostPods): string {
     `${lost} of ${countOf(ready, "ready endpoint")} ${lost === 1 ? "is" : "are"} on ${where}, ` +
     `so ${lost < ready ? "some" : "all"} connections fail.`
   );
+}
+
+/**
+ * Explains that all pods of the Service are on these nodes, which are down. Undefined if one isn't.
+ * The text stays the same when the pods are marked as not ready, so that takes no second write.
+ */
+export function explainAllPodsLost(
+  { readyEndpoints, endpointNodes }: ServiceState,
+  down: Pick<ReadonlySet<string>, "has">,
+): Unreachable | undefined {
+  const used = readyEndpoints.length > 0 ? readyEndpoints : endpointNodes;
+  const lost = used.filter((node) => node !== undefined).filter((node) => down.has(node));
+  if (lost.length === 0 || lost.length < used.length) return undefined;
+  const nodes = listOf([...new Set(lost)].toSorted());
+  const message = `The Service has pods only on nodes that are down: ${nodes}.`;
+  const fault = unreachable("NoReadyEndpoint", message, "Start those nodes, or move the pods.");
+  return { ...fault, hasLostAllPods: true };
 }

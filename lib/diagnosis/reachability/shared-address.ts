@@ -11,6 +11,7 @@ import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { sentRoutes } from "./bgp.ts";
 import { describeServicePorts } from "./connection-result.ts";
+import { explainAllPodsLost } from "./lost-pods.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import { listSlices, type ServiceState } from "./service-state.ts";
 
@@ -19,9 +20,10 @@ import { listSlices, type ServiceState } from "./service-state.ts";
  * if the nodes that get the traffic have such a pod.
  */
 export function explainSharedAddress(
-  { info, serving, leader }: ServiceState,
+  state: ServiceState,
   cluster: ClusterInfo,
 ): Unreachable | undefined {
+  const { info, serving, leader } = state;
   if (!info.localTraffic || !info.sharesAddress || !serving.any) return undefined;
   const paths = info.ingress
     .flatMap((ip) => [
@@ -33,11 +35,8 @@ export function explainSharedAddress(
   const failing = paths.filter(({ nodes }) => !nodes.some(hasPod));
   const [first] = failing;
   if (first === undefined) return undefined;
-  const podNodes = [...serving.nodes.keys()].toSorted();
-  if (podNodes.length > 0 && podNodes.every((each) => cluster.parts.notReady.has(each))) {
-    const message = `The Service has pods only on nodes that are down: ${listOf(podNodes)}.`;
-    return unreachable("NoReadyEndpoint", message, "Start those nodes, or move the pods.");
-  }
+  const lost = explainAllPodsLost(state, cluster.parts.notReady);
+  if (lost !== undefined) return lost;
   const fault = explainMissingPod(first.nodes.slice(0, 1), first.ip ?? "", info);
   return { ...fault, extent: failing.length < paths.length ? "degraded" : undefined };
 }

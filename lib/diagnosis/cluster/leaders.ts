@@ -1,0 +1,50 @@
+/** Which node leads a Service's VIP, by the statuses and the moves of the speakers that run. */
+import type { CustomResource } from "../../kube/objects.ts";
+import {
+  leaderAmong,
+  statusUpdaterOf,
+  type UnreachableReportCounter,
+  unreachableReportCounterOf,
+} from "../../status/leader.ts";
+import type { LeaderStatus } from "../../status/parse-statuses.ts";
+import type { ClusterParts } from "./cluster-info.ts";
+import { keepsVips, mayBeProxied } from "./restarts.ts";
+
+/** Finds the leaders of Services in one state of the cluster. */
+export class Leaders {
+  readonly #parts: ClusterParts;
+  readonly #countUnreachableReports: UnreachableReportCounter;
+  readonly #update: ReturnType<typeof statusUpdaterOf>;
+
+  /** @param speakerStatuses have the moves. They can be newer than `parts` */
+  constructor(
+    parts: ClusterParts,
+    speakerStatuses: readonly CustomResource[] = parts.speakerStatuses,
+  ) {
+    const { ready } = parts.speakers;
+    this.#parts = parts;
+    this.#countUnreachableReports = unreachableReportCounterOf(speakerStatuses, ready);
+    this.#update = statusUpdaterOf(speakerStatuses, ready);
+  }
+
+  /**
+   * The status of the Service's leader. A ServiceL2Status outlives its speaker, so it counts only
+   * while the speaker runs, or while a proxy responder answers for it.
+   *
+   * @param service "namespace/name"
+   * @param trustsProxy whether a proxy responder still answers, if the leader's speaker is away
+   */
+  of(
+    service: string,
+    statuses: readonly LeaderStatus[],
+    trustsProxy: (node: string) => boolean = () => false,
+  ): LeaderStatus | undefined {
+    const counts = ({ node }: LeaderStatus): boolean =>
+      keepsVips(node, this.#parts, this.#countUnreachableReports) ||
+      (mayBeProxied(node, this.#parts) && trustsProxy(node));
+    return leaderAmong(
+      this.#update(service, statuses).filter(counts),
+      this.#countUnreachableReports,
+    );
+  }
+}
