@@ -68,7 +68,8 @@ for (const [index, size] of sizes.entries()) {
 async function measure(product: Product, services: ServiceGroup): Promise<void> {
   const trial = await prepare(product, services);
   await trial.start();
-  if (runs("costs")) await trial.measureCosts();
+  if (runs("costs")) await trial.measureStart();
+  if (runs("costs")) await trial.measureIdle();
   if (runs("costs") && runs("churn")) await trial.churn();
   await trial.repeatStart();
   if (runs("power")) await trial.cutPower();

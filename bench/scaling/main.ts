@@ -8,6 +8,7 @@
  * - `--only=herald` or `--only=metallb`.
  * - `--runs=3`: how often each time of the speakers is measured.
  * - `--nodes=3`: the number of speakers.
+ * - `--idle-seconds=600`: the length of the idle sample. A shorter one can miss connection tests.
  * - `--node-options=--cpu-prof,--cpu-prof-dir=/tmp/profiles`: for Herald's programs.
  * - `--skip=STEP,...`: leaves out `layer2`, `costs`, `churn`, `power`, `restart`, `down`, `new`,
  *   `statuses`, `bgp`, or `withdrawal`. A run without `costs` has only times, and is much shorter.

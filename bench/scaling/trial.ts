@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { BACKEND_HOST, CONTROL_HOST } from "../../lab/cluster/hosts.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { poll } from "../../lab/poll.ts";
-import { RESYNC_MS } from "../../lib/kube/resync.ts";
 import { cpuSecondsOf } from "../cpu-time.ts";
+import { numberOption } from "../options.ts";
 import { memoryOf } from "../process-memory.ts";
 import { wantedRuns } from "../samples.ts";
 import { untilAllAnswer } from "./arp-client.ts";
@@ -39,6 +39,11 @@ const QUIET_MS = 12_000;
 const SHORT_QUIET_MS = 2_000;
 /** A program is quiet if it uses less than this share of a core. */
 const QUIET_CPU = 0.1;
+/**
+ * The length of the idle sample. With many Services, Herald's connection tests come in a burst
+ * every 10 minutes, so a shorter sample would either miss them, or consist of them.
+ */
+const IDLE_SECONDS = numberOption("idle-seconds", 600);
 const CHANGES = 1000;
 /** The number of Services whose pods are terminating, and of those whose pods are then removed. */
 const TERMINATING = 200;
@@ -89,7 +94,7 @@ export class Trial {
     await this.#timeSpeakers("answering", () => this.#untilAllAnswer());
   }
 
-  /** Repeats the speakers' part of `start`. It follows `measureCosts`, which counts one start. */
+  /** Repeats the speakers' part of `start`. It follows `measureStart`, which counts one start. */
   repeatStart(): Promise<void> {
     return this.#repeatStart("answering", "servicel2statuses", () => this.#untilAllAnswer());
   }
@@ -211,14 +216,17 @@ export class Trial {
     });
   }
 
-  /** Measures what the start has cost when every status is written, and then the idle cost. */
-  async measureCosts(): Promise<void> {
+  /** Measures what the start has cost when every status is written. */
+  async measureStart(): Promise<void> {
     await this.#untilQuiet();
     this.#reportEach("start", ({ pid }) => cpuSecondsOf(pid));
     await this.#reportRequests("requests", 0);
     await this.#untilStatuses(this.#services.count);
-    // A shorter sample would either miss the periodic work, or consist of it.
-    await this.#reportCpu("idle", 1000 / (RESYNC_MS / 1000), () => sleep(RESYNC_MS));
+  }
+
+  /** Measures the CPU time while nothing changes, and then the memory. */
+  async measureIdle(): Promise<void> {
+    await this.#reportCpu("idle", 1000 / IDLE_SECONDS, () => sleep(IDLE_SECONDS * 1000));
     this.#reportEach("memory", ({ pid }) => memoryOf(pid).rss);
     this.#reportEach("anonymous", ({ pid }) => memoryOf(pid).anonymous);
     this.#reportEach("peak", ({ pid }) => memoryOf(pid).peak);
