@@ -1,13 +1,14 @@
 import { describe, expect, test } from "vitest";
 import {
   endpoints,
+  l2Status,
   resource,
   service,
   session,
   speakerStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import type { CustomResource } from "../../lib/kube/objects.ts";
+import type { CustomResource, ServicePort } from "../../lib/kube/objects.ts";
 import {
   FOR_ALL_POOLS,
   IPS,
@@ -109,6 +110,40 @@ describe("a BGP session", () => {
     expect(await judge("apply -f file", typo, outside)).toEqual(UNKNOWN);
   });
 
+  describe("as the only way to an IP in the nodes' subnet", () => {
+    const interfaces = [
+      { name: "eth0", addresses: ["10.0.0.250/24"] },
+      { name: "eth9", addresses: ["10.77.0.1/24"] },
+    ];
+    const speakerStatuses = NODES.map((node) => speakerStatus(node, { interfaces }));
+    const both = { ...routed, l2Advertisements: [resource("all", {})], speakerStatuses };
+    const END = "delete l2advertisement/all";
+
+    test("is an assumption if layer 2 mode ends", async () => {
+      expect(await judge(END, [], both)).toEqual([...UNKNOWN, "warning web LosesMode"]);
+      expect((await run(END, [], both)).out).toContain("no client is in the nodes' subnet");
+    });
+
+    test("is an assumption if layer 2 mode leaves that subnet", async () => {
+      const objects = [own("L2Advertisement", "all", { interfaces: ["eth9"] })];
+      expect(await judge("apply -f file", objects, both)).toEqual(UNKNOWN);
+    });
+
+    test("is none outside of that subnet", async () => {
+      const pools = [resource("pool", { addresses: ["10.9.0.0/24"] })];
+      const outside = { ...both, pools, services: [stored("web", "10.9.0.1")] };
+      expect(await judge(END, [], outside)).toEqual([0, "warning web LosesMode"]);
+    });
+
+    test("is none for a Service that is new, or had only BGP", async () => {
+      const objects = [manifest("web"), manifest("wiki")];
+      expect(await judge("apply -f file", objects, { ...routed, speakerStatuses })).toEqual([
+        0,
+        "note wiki GetsAddress",
+      ]);
+    });
+  });
+
   test("the message names the peer and the flag, which accepts no harm", async () => {
     const typo = [peer({ password: "s3cret" })];
     const { out } = await run("apply -f file", typo, routed);
@@ -152,6 +187,44 @@ describe("the pods of a Service", () => {
   test("a Service without ready pods has nothing to lose", async () => {
     const objects = [manifest("web", {}, { selector: { app: "new" } })];
     expect(await judge("apply -f file", objects, { ...WEB, endpointSlices: [] })).toEqual([0]);
+  });
+});
+
+describe("a port that the connection test finds closed", () => {
+  const port = (number: number, targetPort: number, protocol = "TCP"): ServicePort =>
+    ({ name: `${protocol}${number}`, port: number, targetPort, protocol }) as ServicePort;
+  const HTTP = [port(80, 8080)];
+  const WITH_TLS = [...HTTP, port(443, 8443)];
+  const REFUSED = { result: "Refused", ports: [80] };
+  const TLS_CLOSED = { result: "Connected", ports: [80], closedPorts: [443] };
+  const OTHER = [port(80, 8008)];
+
+  test.each<[string, ServicePort[], object, ServicePort[], unknown[]]>([
+    ["a new target port", HTTP, REFUSED, OTHER, [0]],
+    ["a new port in its place", HTTP, REFUSED, [port(81, 81)], [0]],
+    ["one of two ports", WITH_TLS, TLS_CLOSED, [...HTTP, port(443, 443)], [0]],
+    ["the open one of two ports", WITH_TLS, TLS_CLOSED, [...OTHER, port(443, 8443)], UNKNOWN],
+    [
+      "UDP with its number",
+      [...HTTP, port(80, 80, "UDP")],
+      REFUSED,
+      [...HTTP, port(80, 8, "UDP")],
+      UNKNOWN,
+    ],
+    ["a timeout", HTTP, { ...REFUSED, result: "Silence" }, OTHER, UNKNOWN],
+    ["a partial failure", HTTP, { ...REFUSED, result: "Partial" }, OTHER, UNKNOWN],
+    ["a test from another subnet", HTTP, { ...REFUSED, isFromOtherSubnet: true }, OTHER, UNKNOWN],
+    ["a refusal at only one address", HTTP, { ...REFUSED, address: "fd00::1" }, OTHER, UNKNOWN],
+  ])("%s", async (_, ports, result, next, expected) => {
+    const leader = l2Status("web", "node1");
+    const status = { ...Object(leader.status), test: { from: "node2", ...result } };
+    const cluster = {
+      services: WEB.services.map((each) => ({ ...each, spec: { ...each.spec, ports } })),
+      endpointSlices: [{ ...endpoints("web", "node1"), ports }],
+      l2Statuses: [{ ...leader, status }],
+    };
+    const objects = [manifest("web", {}, { ports: next })];
+    expect(await judge("apply -f file", objects, cluster)).toEqual(expected);
   });
 });
 

@@ -1,7 +1,7 @@
 /**
  * Finds the Services that are served now, and after a change only if an assumption holds. A
  * prediction assumes the best: that a router accepts a new session, that a new selector finds pods,
- * and that clients find an IP in any subnet.
+ * that clients find an IP in any subnet, and that they all use the router.
  */
 
 import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
@@ -9,7 +9,7 @@ import { configText } from "../../../lib/config/config.ts";
 import type { SpeakerReports } from "../../../lib/diagnosis/cluster/speaker-reports.ts";
 import { explainWrongInterface } from "../../../lib/diagnosis/reachability/interfaces.ts";
 import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
-import { type Service, splitKey } from "../../../lib/kube/objects.ts";
+import { type Service, type ServicePort, splitKey } from "../../../lib/kube/objects.ts";
 import { memoize } from "../../../lib/memoize.ts";
 import { familyOf, parseIpAddress, rangeContains } from "../../../lib/net/ip-address.ts";
 import { advertisementsFor } from "../../../lib/placement/service-pool.ts";
@@ -48,9 +48,25 @@ export function assumptionEffects(
       const doubt = paths.doubtAbout(key, address, after.serving);
       return doubt !== undefined && workedBefore(address) ? doubt : [];
     });
+    const hadNeighbors = (address: string): boolean =>
+      was().some(
+        (each) =>
+          familyOf(each) === familyOf(address) && reachesNeighbors(formerKey, each, before.serving),
+      );
+    // Hosts in the address's subnet ask for it with ARP or NDP, and never use the router's route.
+    const onlyRouted = after.serving
+      .of(key)
+      .bgp.filter((each) => isInSubnetOfNodes(each, after.serving))
+      .filter((each) => hadNeighbors(each) && !reachesNeighbors(key, each, after.serving));
+    const closed = closedPortsOf(formerKey, before.serving);
     const conditions = [
       ...new Set(ofPaths),
-      ...(former.spec === object.spec ? [] : doubtsAboutPods(former, object, pods)),
+      ...onlyRouted.map(
+        (each) => `no client is in the nodes' subnet, where ${each} needs layer 2 mode`,
+      ),
+      ...(former.spec === object.spec
+        ? []
+        : doubtsAboutPods({ former, next: object }, pods, closed)),
     ];
     if (conditions.length === 0 || is.length === 0 || was().length === 0) return [];
     const message = `Would be served only if ${conditions.join(", and if ")}.`;
@@ -71,22 +87,46 @@ function servedIn(outcomes: Outcomes, key: string): string[] {
   return addresses.filter((each) => !unserved.includes(each));
 }
 
-function doubtsAboutPods(former: Service, next: Service, pods: KnownPods): string[] {
-  if (!pods.knowsPodsOf(next)) return ["ready pods match its new selector"];
+/**
+ * What has to be true of the pods, as clauses.
+ *
+ * @param closed the TCP ports of `former` that have no traffic to lose
+ */
+function doubtsAboutPods(
+  { former, next }: Readonly<Record<"former" | "next", Service>>,
+  pods: KnownPods,
+  closed: readonly number[],
+): string[] {
+  if (!pods.knowsPodsOf(next)) {
+    const hasMoved = former.metadata.namespace !== next.metadata.namespace;
+    return [`ready pods match its ${hasMoved ? "selector in its new namespace" : "new selector"}`];
+  }
+  const isOpen = ({ port, protocol = "TCP" }: ServicePort): boolean =>
+    protocol !== "TCP" || !closed.includes(port);
+  const open = new Set(former.spec.ports?.filter(isOpen).map(portText));
   const unknown = pods.unknownPortsOf(next);
-  // A further port takes nothing away.
-  const needed =
-    unknown.length === next.spec.ports?.length
-      ? unknown
-      : unknown.filter(({ port, protocol = "TCP" }) =>
-          former.spec.ports?.some(
-            (each) => each.port === port && (each.protocol ?? "TCP") === protocol,
-          ),
-        );
+  // A further port takes nothing away, unless it replaces the open ones.
+  const replacesAll = open.size > 0 && unknown.length === next.spec.ports?.length;
+  const needed = unknown.filter((port) => replacesAll || open.has(portText(port)));
   const targets = new Set(needed.map((port) => JSON.stringify(targetOf(port))));
   return needed.length === 0
     ? []
     : [`its pods listen on the new target port ${listOf([...targets])}`];
+}
+
+function portText({ port, protocol = "TCP" }: ServicePort): string {
+  return `${port}/${protocol}`;
+}
+
+/**
+ * The TCP ports on which no pod listens, according to the connection test. A refusal proves nothing
+ * if it can come from a firewall between two subnets, or concerns only one of two addresses.
+ */
+function closedPortsOf(key: string, { view }: Outcomes): readonly number[] {
+  const test = view.services.get(key)?.leader?.test;
+  if (test === undefined || test.isFromOtherSubnet) return [];
+  const isRefused = test.result === "Refused" && test.address === undefined;
+  return [...test.closedPorts, ...(isRefused ? test.ports : [])];
 }
 
 /** The ways on which traffic reaches the nodes today. */
@@ -166,6 +206,18 @@ const networksOf = memoize(({ byNode }: SpeakerReports) => {
   );
   return [...new Map(all.map((network) => [configText(network), network])).values()];
 });
+
+function isInSubnetOfNodes(address: string, { view }: Outcomes): boolean {
+  const ip = parseIpAddress(address);
+  return networksOf(view.cluster.reports)
+    .flat()
+    .some(({ subnets }) => subnets.some((each) => rangeContains(each, ip)));
+}
+
+/** Whether the hosts in the address's subnet get an answer to ARP or NDP. */
+function reachesNeighbors(key: string, address: string, outcomes: Outcomes): boolean {
+  return outcomes.of(key).layer2.includes(address) && !isOutsideSubnet(key, address, outcomes);
+}
 
 /** Whether the leader would announce the address on no interface in its subnet. */
 function isOutsideSubnet(key: string, address: string, outcomes: Outcomes): boolean {
