@@ -5,9 +5,11 @@ import {
   configMaps,
   daemonSets,
   deployments,
+  keyOf,
   type KubeObject,
   namespaces,
   type ResourceType,
+  splitKey,
 } from "../../lib/kube/objects.ts";
 import type { Proposal } from "../diagnosis/proposal/proposal.ts";
 import {
@@ -27,8 +29,8 @@ const COMPANIONS: readonly ResourceType<KubeObject>[] = [
 ];
 
 /**
- * The Services that the files rename. Flux and Argo CD mark an object only when they apply it, so
- * this may read the other objects of the files in such a Service's namespace.
+ * The Services that the files rename or move. Flux and Argo CD mark an object only when they apply
+ * it, so this may read the other objects of the files in such a Service's old and new namespace.
  *
  * @throws KubeError if the answer depends on an object that can't be read
  */
@@ -41,7 +43,10 @@ export async function readRenames(
   const atHand = [...storedVersions(known, snapshot), ...others];
   const owned = ownedRenames(possible, atHand);
   const open = new Set(
-    possible.filter((each) => !owned.includes(each)).map(({ former }) => former.metadata.namespace),
+    possible
+      .filter((each) => !owned.includes(each))
+      .flatMap(({ former, successors }) => [keyOf(former), ...successors])
+      .map((key) => splitKey(key).namespace),
   );
   const ofNamespaces = known
     .filter(({ list, object }) => list === "namespaces" && open.has(object.metadata.name))

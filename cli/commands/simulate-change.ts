@@ -90,9 +90,7 @@ export const applyCommand = buildCommand<FileFlags & { readonly prune: boolean }
   parameters: {
     flags: {
       ...fileFlags,
-      prune: toggle(
-        "Count renamed Services, and Herald's resources that the files lack, as deleted",
-      ),
+      prune: toggle("Count renamed or moved Services, and Herald's missing resources, as deleted"),
     },
     aliases,
   },

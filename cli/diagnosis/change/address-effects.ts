@@ -117,7 +117,7 @@ function refusalEffect(why: string, { before, after }: ComparedService): Service
     reason: isPending ? "StaysPending" : "RequestRefused",
     message: [what, ...(isKnown ? ["That's so without this change too."] : []), why].join(" "),
     nextStep: mayBeRenamed
-      ? "If it's that Service with a new name, keep the address, and check the files with --prune."
+      ? "If you rename or move that Service, keep the address, and check the files with --prune."
       : "",
   };
 }

@@ -13,13 +13,16 @@ import { endpointInfo, servingEndpointsOf } from "../../../lib/placement/endpoin
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { ANY_ADDRESS } from "./service-defaults.ts";
 
-/** The namespace and the selector of a Service, as text. Undefined if it has no selector. */
-export function selectionOf({
-  metadata,
-  spec,
-}: Pick<Service, "metadata" | "spec">): string | undefined {
+/** The selector of a Service, as text. Undefined if it has none. */
+export function selectorOf({ spec }: Pick<Service, "spec">): string | undefined {
   const labels = Object.entries(spec.selector ?? {}).map((each) => each.join("="));
-  return labels.length === 0 ? undefined : JSON.stringify([metadata.namespace, labels.sort()]);
+  return labels.length === 0 ? undefined : JSON.stringify(labels.sort());
+}
+
+/** The namespace and the selector of a Service, as text. Undefined if it has no selector. */
+export function selectionOf(service: Pick<Service, "metadata" | "spec">): string | undefined {
+  const selector = selectorOf(service);
+  return selector === undefined ? undefined : `${service.metadata.namespace} ${selector}`;
 }
 
 /** The pods that the stored Services select. */

@@ -2,15 +2,15 @@
 
 import { LAST_APPLIED_SPEC } from "../../../lib/config/annotations.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import { keyOf, type KubeObject, type Service } from "../../../lib/kube/objects.ts";
+import { keyOf, type KubeObject, type Service, splitKey } from "../../../lib/kube/objects.ts";
 import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
 import { keysIn } from "../change/changed-snapshot.ts";
-import { selectionOf } from "../change/known-pods.ts";
+import { selectionOf, selectorOf } from "../change/known-pods.ts";
 import { CHANGEABLE_LISTS, CONFIGURATION_LISTS, type Manifest } from "../change/manifest.ts";
 import { INSTANCE_LABEL } from "./own-release.ts";
 import type { SortedManifests } from "./unknown-objects.ts";
 
-/** A stored Service that the files lack, and the new Services in them that select its pods. */
+/** A stored Service that the files lack, and the new ones with its selector, in any namespace. */
 export interface Rename {
   readonly former: Service;
   readonly successors: readonly string[];
@@ -30,23 +30,29 @@ export function missingConfiguration(snapshot: Snapshot, files: SortedManifests)
   });
 }
 
-/** The Services that the files rename, if they are the files of that Service's owner. */
+/** The Services that the files rename or move, if they are the files of that Service's owner. */
 export function possibleRenames(snapshot: Snapshot, files: SortedManifests): Rename[] {
   const stored = new Set(snapshot.services.map(keyOf));
   const added = files.known
     .filter(({ list, object }) => list === "services" && !stored.has(keyOf(object)))
     .map(({ object: { metadata, spec } }) => ({ metadata, spec: fieldsOf(spec) }))
     .filter(({ spec }) => spec["type"] === "LoadBalancer");
-  const bySelection = Map.groupBy(added, selectionOf);
-  bySelection.delete(undefined);
+  const bySelector = Map.groupBy(added, selectorOf);
+  bySelector.delete(undefined);
   const named = keysNamed("services", files);
-  return snapshot.services
+  const missing = snapshot.services
     .filter((each) => each.spec.type === "LoadBalancer" && !named.has(keyOf(each)))
-    .filter((each) => ownersOf(each).length > 0)
-    .flatMap((former) => {
-      const successors = bySelection.get(selectionOf(former))?.map(keyOf);
-      return successors === undefined ? [] : { former, successors };
-    });
+    .filter((each) => ownersOf(each).length > 0);
+  // Staging and production often have the same selector. A rename in one is no move of the other.
+  const replaced = new Set(missing.map(selectionOf));
+  return missing.flatMap((former) => {
+    const successors = (bySelector.get(selectorOf(former)) ?? [])
+      .filter(
+        (each) => selectionOf(each) === selectionOf(former) || !replaced.has(selectionOf(each)),
+      )
+      .map(keyOf);
+    return successors.length === 0 ? [] : { former, successors };
+  });
 }
 
 /** The manifests' objects, each as the cluster has it if it does. */
@@ -65,9 +71,12 @@ export function storedVersions(manifests: readonly Manifest[], snapshot: Snapsho
  */
 export function ownedRenames(renames: readonly Rename[], objects: readonly KubeObject[]): Rename[] {
   const owners = new Set(objects.flatMap(ownersOf));
-  return renames.filter(({ former }) => {
-    // The output of `helm template` names its release only in a label.
-    const release = former.metadata.annotations?.["meta.helm.sh/release-name"];
+  return renames.filter(({ former, successors }) => {
+    // The output of `helm template` names its release only in a label. In another namespace, that
+    // name means another release.
+    const { namespace, annotations } = former.metadata;
+    const stays = successors.some((key) => splitKey(key).namespace === namespace);
+    const release = stays ? annotations?.["meta.helm.sh/release-name"] : undefined;
     const names = [...ownersOf(former), ...(release === undefined ? [] : [`app ${release}`])];
     return names.some((each) => owners.has(each));
   });
