@@ -39,15 +39,27 @@ export const CHANGE_REASONS = {
     meaning: "Herald's new class excludes a served Service",
   },
   RemovesHerald: { severity: "Error", meaning: "Herald's release or one of its CRDs is deleted" },
-  Assumption: { severity: "Unknown", meaning: "A Service depends on something unproven" },
+  Assumption: {
+    severity: "Unknown",
+    meaning:
+      "A served Service depends on a BGP session that no router has accepted, a new selector, " +
+      "namespace, or target port, or an interface outside its IP's subnet. Or layer 2 mode ends " +
+      "for its IP in the nodes' subnet",
+  },
   UnknownValue: {
     severity: "Unknown",
     meaning:
-      "A value is a variable, encrypted, or ambiguous. Errors that it can prevent are unknown " +
-      "too",
+      "A value is a variable or encrypted, or two releases of Herald conflict. Errors that this " +
+      "can prevent are unknown too",
   },
-  UnknownNamespace: { severity: "Unknown", meaning: "An object needs `--namespace`" },
-  NoConfiguration: { severity: "Unknown", meaning: "`--prune` would delete everything" },
+  UnknownNamespace: {
+    severity: "Unknown",
+    meaning: "An object names no namespace, and exists only outside yours. Add `--namespace`",
+  },
+  NoConfiguration: {
+    severity: "Unknown",
+    meaning: "With `--prune`, the files have none of Herald's resources",
+  },
   LosesMode: {
     severity: "Warning",
     classes: ["ofTraffic"],
