@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { comparisonTable } from "./comparison.ts";
+import { comparisonTable, drainingTable } from "./comparison.ts";
 import type { Figure } from "./figure.ts";
 
 test.each<[Partial<Figure>, Partial<Figure>, string]>([
@@ -17,4 +17,16 @@ test.each<[Partial<Figure>, Partial<Figure>, string]>([
     { ...common, metric: "Herald, cuts", value: 20, samples: 2 },
   ]);
   expect(table.split("\n").at(-1)).toBe(`| Fault | ${cells} | 20/40 |`);
+});
+
+test("the table of draining has the chosen cases, and those in which draining does worse", () => {
+  const situation = (title: string, herald: number, draining: number): Figure[] =>
+    Object.entries({ Herald: herald, Draining: draining }).map(([metric, value]) => {
+      return { bench: "situations", case: title, metric, value, unit: "s" };
+    });
+  const figures = [situation("Worse", 1, 7), situation("Equal", 1, 1), situation("Chosen", 2, 1)];
+  expect(drainingTable(figures.flat(), ["Chosen"]).split("\n").slice(2)).toEqual([
+    "| Chosen | 2.0 s | 1.0 s | - | -/-/- |",
+    "| Worse | 1.0 s | 7.0 s | - | -/-/- |",
+  ]);
 });

@@ -4,10 +4,7 @@ import type { Figure } from "./figure.ts";
 import { median } from "./median.ts";
 import { RESULTS_FILE, type Stamp } from "./stamp.ts";
 
-/**
- * One line of the results file: a figure of one run, with the time, commit, and machine of that
- * run.
- */
+/** One line of the results file: a figure of one run, with the stamp of that run. */
 export interface Recorded extends Figure, Stamp {}
 
 /** A figure as the documentation shows it: the median of all its runs. `samples` is their sum. */
@@ -22,10 +19,17 @@ export function recordedFigures(): Recorded[] {
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Recorded);
 }
 
-/** Combines the runs of each benchmark, case, and metric into one figure with their median. */
+/**
+ * Combines the runs of each benchmark, case, and metric into one figure with their median. Only the
+ * runs with the version and the machine of the newest one count.
+ */
 export function medianFigures(recorded: readonly Recorded[] = recordedFigures()): Published[] {
   const groups = Map.groupBy(recorded, (each) => `${each.bench}|${each.case}|${each.metric}`);
-  return [...groups.values()].flatMap((runs) => {
+  return [...groups.values()].flatMap((all) => {
+    const newest = all.at(-1);
+    const runs = all.filter(
+      ({ version, machine }) => version === newest?.version && machine === newest.machine,
+    );
     // A run that gave up is longer than any other.
     const sorted = runs.toSorted(
       (a, b) => Number(a.gaveUp ?? false) - Number(b.gaveUp ?? false) || a.value - b.value,
@@ -45,9 +49,4 @@ export function medianFigures(recorded: readonly Recorded[] = recordedFigures())
       runs: sorted,
     };
   });
-}
-
-/** The figure with the result of its worst run. */
-export function worstRun({ runs, ...figure }: Published): Figure {
-  return { ...(runs.at(-1) ?? figure), samples: figure.samples ?? runs.length };
 }

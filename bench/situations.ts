@@ -5,10 +5,10 @@
  * the same load.
  *
  * `--only=NAME,...` selects situations, and `--with=Herald,Draining,MetalLB` load balancers.
- * `--runs=N` repeats each situation, and reports the median outage and the most cuts.
- * `--only=layer2` and `--only=bgp` select a mode, `--only=bgp-nodes` the situations with BGP in
- * which a node fails, and `--only=bgp-restarts` those that show for how long routes stay. To record
- * the results, pass the same options to `node bench/main.ts situations`.
+ * `--runs=N` repeats each situation, and reports the medians. `--only=layer2` and `--only=bgp`
+ * select a mode, `--only=bgp-nodes` the situations with BGP in which a node fails, and
+ * `--only=bgp-restarts` those that show for how long routes stay. To record the
+ * results, pass the same options to `node bench/main.ts situations`.
  */
 import { BGP_NODE_SITUATIONS, BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { RESTART_SITUATIONS } from "../test/lab/situations/bgp/restart-situations.ts";
@@ -21,6 +21,7 @@ import {
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
 import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
 import { printFigure } from "./figure.ts";
+import { median as medianOf } from "./median.ts";
 import { METALLB } from "./metallb-speaker.ts";
 import { listOption } from "./options.ts";
 import { wantedRuns } from "./samples.ts";
@@ -92,7 +93,7 @@ async function measure(testbed: Testbed, situation: Situation): Promise<void> {
     ...(median.unmet === undefined ? {} : { note: median.unmet }),
   } as const;
   printFigure({ ...figure, metric: name, value: secondsOf(median.outageMs) });
-  const cuts = Math.max(...outcomes.map((outcome) => outcome.cuts));
+  const cuts = medianOf(outcomes.map((outcome) => outcome.cuts));
   const { bench, samples } = figure;
   printFigure({
     bench,

@@ -2,12 +2,12 @@
  * The tables for users, in the README and in docs/benchmarks.md. A page marks the place of a table
  * with the comments `<!-- figures: NAME -->` and `<!-- end -->`.
  */
-import { comparisonTable, shortComparisonTable } from "./comparison.ts";
+import { comparisonTable, drainingTable, shortComparisonTable, tally } from "./comparison.ts";
 import type { Figure } from "./figure.ts";
 import * as footprint from "./footprint/cases.ts";
 import { markdownTable } from "./markdown.ts";
-import { type Published, worstRun } from "./results.ts";
-import { scalingTable, speedTable } from "./scaling/table.ts";
+import type { Published } from "./results.ts";
+import { isCost, isTime, scalingTable, speedTable } from "./scaling/table.ts";
 import { sizeTable } from "./size/figures.ts";
 import { switchTable } from "./switch/table.ts";
 
@@ -110,34 +110,56 @@ const COMMON_SITUATIONS = [
   "BGP with a hold time of 9 s: a node loses power",
 ];
 
-/** How a table is formatted, and the benchmarks whose figures it shows. */
-type Table = readonly [format: (figures: readonly Published[]) => string, ...benches: string[]];
+/** The situations that show what connection draining gains, and what it costs. */
+const DRAINING_SITUATIONS = [
+  "A node with one of two pods pauses for 2 s",
+  "The leader pauses for 10 s, while its connections are idle",
+  "The leader loses power",
+  "The leader loses power, until the last reset",
+];
+
+/** The README repeats these figures of other tables. */
+const HEADLINE: readonly Row[] = [...FAILOVER.slice(0, 2), BGP_UPGRADE_CUTS, ...COSTS.slice(0, 1)];
+
+/** How a table is formatted, and which figures it shows. */
+type Table = readonly [
+  format: (figures: readonly Published[]) => string,
+  shows: (figure: Figure) => boolean,
+];
+
+function of(...benches: string[]): Table[1] {
+  return ({ bench }) => benches.includes(bench);
+}
 
 /** The tables that the benchmarks print. */
 const PRINTED: Readonly<Record<string, Table>> = {
-  failover: [(figures) => comparison(FAILOVER, figures), "failover-kind"],
-  costs: [(figures) => comparison(COSTS, figures), "footprint"],
-  all: [(figures) => comparisonTable(figures.map(worstRun)), "situations"],
-  speed: [speedTable, "scaling"],
-  scaling: [scalingTable, "scaling"],
-  size: [sizeTable, "size"],
-  switch: [switchTable, "switch"],
+  failover: [(figures) => comparison(FAILOVER, figures), of("failover-kind")],
+  costs: [(figures) => comparison(COSTS, figures), of("footprint")],
+  all: [comparisonTable, of("situations")],
+  allDraining: [drainingTable, of("situations")],
+  speed: [speedTable, (figure) => figure.bench === "scaling" && isTime(figure)],
+  scaling: [scalingTable, (figure) => figure.bench === "scaling" && isCost(figure)],
+  size: [sizeTable, of("size")],
+  switch: [switchTable, of("switch")],
 };
 
 /** The tables that a page can show. */
 const TABLES: Readonly<Record<string, Table>> = {
   ...PRINTED,
-  headline: [headlineTable, "failover-kind", "situations"],
+  headline: [headlineTable, of("failover-kind", "situations", "footprint")],
   situations: [
-    (figures) => shortComparisonTable(figures.map(worstRun), COMMON_SITUATIONS),
-    "situations",
+    (figures) => `${tally(figures)}\n\n${shortComparisonTable(figures, COMMON_SITUATIONS)}`,
+    of("situations"),
   ],
+  draining: [(figures) => drainingTable(figures, DRAINING_SITUATIONS), of("situations")],
 };
 
 /** The tables of one benchmark, whether or not a page shows them. */
 export function tablesOf(name: string, published: readonly Published[]): string[] {
-  const figures = published.filter(({ bench }) => bench === name);
-  return Object.values(PRINTED).flatMap(([table, bench]) => (bench === name ? table(figures) : []));
+  return Object.values(PRINTED).flatMap(([table, shows]) => {
+    const figures = published.filter((figure) => figure.bench === name && shows(figure));
+    return figures.length === 0 ? [] : table(figures);
+  });
 }
 
 /**
@@ -149,36 +171,33 @@ export function withFigures(page: string, published: readonly Published[]): stri
   return page.replaceAll(MARKED_TABLE, (_, name: string) => {
     const known = TABLES[name];
     if (known === undefined) throw new Error(`bench/summary.ts has no table "${name}"`);
-    const [table, ...benches] = known;
-    const figures = published.filter(({ bench }) => benches.includes(bench));
-    const parts = [
-      `<!-- figures: ${name} -->`,
-      table(figures),
-      hardwareOf(figures),
-      "<!-- end -->",
-    ];
+    const [table, shows] = known;
+    const figures = published.filter(shows);
+    const parts = [`<!-- figures: ${name} -->`, table(figures), originOf(figures), "<!-- end -->"];
     return parts.join("\n\n");
   });
 }
 
-/** Repeats figures of two other tables, so a situation shows its worst run here too. */
 function headlineTable(figures: readonly Published[]): string {
-  const shown = figures.map((figure) =>
-    figure.bench === "situations" ? worstRun(figure) : figure,
-  );
-  return comparison([...FAILOVER, BGP_UPGRADE_CUTS], shown);
+  const columns = COLUMNS.filter(({ names }) => HEADLINE.every(({ bench }) => bench in names));
+  return `${comparison(HEADLINE, figures, columns)}\n\n${tally(figures)}`;
 }
 
-function hardwareOf(figures: readonly Published[]): string {
-  const machines = figures.flatMap(({ runs }) => runs.map(({ machine }) => machine));
-  const processors = machines.map((machine) =>
+/** A sentence with the versions of Herald that were measured, and the hardware. */
+function originOf(figures: readonly Published[]): string {
+  const runs = figures.flatMap((figure) => figure.runs);
+  const versions = new Set(runs.map(({ version }) => version).sort());
+  const processors = runs.map(({ machine }) =>
     machine.replaceAll(/\(R\)| Processor.*|, Linux.*/g, "").replace(" x ", " cores of "),
   );
-  return `Hardware: ${[...new Set(processors)].join(", or ")}.`;
+  return `Herald ${[...versions].join(" and ")}, on ${[...new Set(processors)].join(", or ")}.`;
 }
 
-function comparison(rows: readonly Row[], figures: readonly Figure[]): string {
-  const columns = COLUMNS.filter(({ names }) => rows.some(({ bench }) => bench in names));
+function comparison(
+  rows: readonly Row[],
+  figures: readonly Figure[],
+  columns = COLUMNS.filter(({ names }) => rows.some(({ bench }) => bench in names)),
+): string {
   return markdownTable(
     ["", ...columns.map(({ title }) => title)],
     rows.map((row) => [row.title, ...columns.map((column) => cellOf(row, column, figures))]),

@@ -38,6 +38,16 @@ function bothSizes(title: string, role: Key["role"], quantity: Quantity): [strin
   return SIZES.map((size) => [title.replace("N", round(size)), { role, quantity, size }]);
 }
 
+/** Whether the figure is one of the times in `speedTable`. */
+export function isTime({ metric }: Figure): boolean {
+  return TIMES.some(([, { quantity }]) => metric.endsWith(`: ${QUANTITIES[quantity].title}`));
+}
+
+/** Whether the figure is one of the costs in `scalingTable`. */
+export function isCost({ metric }: Figure): boolean {
+  return COSTS.some((quantity) => metric.endsWith(`: ${QUANTITIES[quantity].title}`));
+}
+
 /** How long Herald and MetalLB take, and Herald's time as a share of MetalLB's. */
 export function speedTable(figures: readonly Figure[]): string {
   const rows = TIMES.flatMap(([title, key]) => {
