@@ -254,3 +254,12 @@ describe("the BGP routes of a Service", () => {
     ]);
   });
 });
+
+test("prints the loadBalancerSourceRanges, because other clients can't connect", async () => {
+  const loadBalancerSourceRanges = ["10.1.0.0/16", " fd00::/64"];
+  const services = [service("web", "10.0.0.1", { loadBalancerSourceRanges })];
+  expect((await herald("explain web", { services })).out).toContain(
+    "Clients: Only from 10.1.0.0/16, fd00::/64 (loadBalancerSourceRanges)",
+  );
+  expect((await herald("explain web", {})).out).not.toContain("Clients:");
+});
