@@ -107,6 +107,11 @@ export class LiveSnapshot {
     return this.#freshness.fresh && this.#heartbeat.isAlive;
   }
 
+  /** When the objects were last known to be current (RFC 3339). An outage is noticed later. */
+  get currentAt(): string {
+    return rfc3339Seconds(this.#heartbeat.answeredWallMs);
+  }
+
   /** Returns the objects that the informers have now, without a request to the API server. */
   read(): Snapshot {
     // The cast is safe, because each list has objects of the type that SNAPSHOT_SOURCES names.

@@ -30,6 +30,7 @@ export class StorageHeartbeat {
   #next: Timer | undefined;
   #deadline: Timer | undefined;
   #isAlive = true;
+  #answeredWallMs = 0;
 
   constructor(options: StorageHeartbeatOptions) {
     this.#options = options;
@@ -40,8 +41,13 @@ export class StorageHeartbeat {
     return this.#isAlive;
   }
 
+  /** When the last read that got an answer was sent (Unix milliseconds). */
+  get answeredWallMs(): number {
+    return this.#answeredWallMs;
+  }
+
   start(): void {
-    this.#answered();
+    this.#answered(this.#options.clock.wallMs());
     this.#scheduleRead();
   }
 
@@ -63,14 +69,16 @@ export class StorageHeartbeat {
     const read = new AbortController();
     const timeout = clock.after(TIMEOUT_MS, () => read.abort());
     this.#reads.add(read);
+    const sentWallMs = clock.wallMs();
     const options = { namespace, fieldSelector: "metadata.name=-", signal: read.signal };
     const isAnswered = await client.list(pods, options).then(() => true, isRefusal);
     this.#reads.delete(read);
     timeout.cancel();
-    if (isAnswered && !read.signal.aborted) this.#answered();
+    if (isAnswered && !read.signal.aborted) this.#answered(sentWallMs);
   }
 
-  #answered(): void {
+  #answered(sentWallMs: number): void {
+    this.#answeredWallMs = sentWallMs;
     this.#deadline?.cancel();
     this.#deadline = this.#options.clock.after(SILENCE_MS, () => this.#set(false));
     this.#set(true);

@@ -1,8 +1,9 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { node, resource, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { ipAddressPools, nodes, services } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { type LivePageOptions, startLivePage } from "./live-page.ts";
 
 const MISPLACED = { namespace: "default", name: "misplaced" };
@@ -50,4 +51,18 @@ test("gives each command the flags that chose the cluster", async () => {
   expect(await get("/service?name=default/web")).toContain(
     "kubectl herald --context staging explain",
   );
+});
+
+test("gives the time of its data while etcd hangs, and not when it noticed", async () => {
+  const client = new FakeKubeClient();
+  const clock = new FakeClock();
+  const get = await start({ client, clock });
+  await clock.advance(5_000);
+  const since = rfc3339Seconds(clock.wallMs());
+  vi.spyOn(client, "list").mockImplementation(async () => {
+    await sleep(clock, 1e9);
+    return { items: [], resourceVersion: "1" };
+  });
+  await clock.advance(12_000);
+  expect(JSON.parse(await get("/report")).offline.since).toBe(since);
 });

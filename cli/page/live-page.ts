@@ -55,10 +55,10 @@ export interface LivePageOptions
  */
 export async function startLivePage(options: LivePageOptions): Promise<PageServer> {
   const now = (): string => rfc3339Seconds(options.clock.wallMs());
-  const outage = new Outage(now);
+  const outage = new Outage(now());
   const live: LiveSnapshot = new LiveSnapshot({
     ...options,
-    onChange: () => outage.setConnected(live.isConnected),
+    onChange: () => outage.update(live),
     onError: (error) => outage.addError(error),
   });
   await live.start();

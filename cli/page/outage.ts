@@ -1,5 +1,6 @@
 /** Follows since when, and why, the page's data isn't current. */
 import { KubeError } from "../../lib/kube/client.ts";
+import type { LiveSnapshot } from "../cluster/live-snapshot.ts";
 import { adviceFor } from "../cluster/read-snapshot.ts";
 import type { Offline } from "./model/page-report.ts";
 
@@ -9,19 +10,17 @@ const NO_ANSWER =
 
 /** Receives the news of a `LiveSnapshot`, which isn't connected at first. */
 export class Outage {
-  readonly #now: () => string;
   #since: string | undefined;
   /** The last failure, if the API server has refused the user. */
   #refusal: KubeError | undefined;
 
-  /** @param now returns the present time (RFC 3339) */
-  constructor(now: () => string) {
-    this.#now = now;
-    this.#since = now();
+  /** @param now RFC 3339 */
+  constructor(now: string) {
+    this.#since = now;
   }
 
-  setConnected(isConnected: boolean): void {
-    this.#since = isConnected ? undefined : (this.#since ?? this.#now());
+  update({ isConnected, currentAt }: Pick<LiveSnapshot, "isConnected" | "currentAt">): void {
+    this.#since = isConnected ? undefined : (this.#since ?? currentAt);
     if (isConnected) this.#refusal = undefined;
   }
 

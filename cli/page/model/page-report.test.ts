@@ -1,8 +1,12 @@
 import { describe, expect, test } from "vitest";
 import {
+  endpoints,
+  l2Status,
   node,
   pod,
+  resource,
   service,
+  snapshotWith,
   unreadyEndpoints,
 } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
@@ -154,6 +158,7 @@ test.each([
 
 test.each([
   "192.168.8.1:80",
+  "192.168.8.1/32",
   "http://192.168.8.1/",
   "https://192.168.8.1:8443/login?next=/",
   "web.default",
@@ -161,4 +166,30 @@ test.each([
   "svc/web",
 ])("finds a Service by %s", (query) => {
   expect(search(reportOf(healthy), query).hits).toEqual([{ kind: "Service", name: "default/web" }]);
+});
+
+test("finds a Service by the IP of a pod, and by the MAC address of its leader", () => {
+  const slice = { ...endpoints("web"), endpoints: [{ addresses: ["10.244.0.7"] }] };
+  const status = l2Status("web", "node1");
+  Object(status.status).mac = "02:00:00:00:00:0a";
+  const report = reportOf(snapshotWith({ endpointSlices: [slice], l2Statuses: [status] }));
+  const hitsOf = (query: string): string[] => search(report, query).hits.map(({ name }) => name);
+  expect(["10.244.0.7", "02:00:00:00:00:0A", "244"].map(hitsOf)).toEqual([
+    ["default/web"],
+    ["default/web"],
+    [],
+  ]);
+});
+
+test("sorts Services by their number, as it does nodes", () => {
+  const services = ["app-100", "app-10", "app-2"].map((name) => service(name));
+  expect(reportOf(snapshotWith({ services })).services.map(({ name }) => name)).toEqual([
+    "default/app-2",
+    "default/app-10",
+    "default/app-100",
+  ]);
+});
+
+test("has no router for a session whose status isn't written yet", () => {
+  expect(reportOf(snapshotWith({ bgpSessions: [resource("new", {})] })).routers).toEqual([]);
 });

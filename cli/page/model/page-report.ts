@@ -1,5 +1,6 @@
 /** What the server sends to the page: the report of `lib/diagnosis/`, arranged for a map. */
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import { shell, type ShellCommand } from "../../../lib/shell-command.ts";
 import type { NodeReport } from "../../diagnosis/reports/node-report.ts";
 import type { PoolReport } from "../../diagnosis/reports/pool-report.ts";
@@ -29,6 +30,7 @@ export interface PageReport {
   readonly routers: readonly Router[];
   /** The nodes in natural order: node2 comes before node10. */
   readonly nodes: readonly MapNode[];
+  /** The Services in natural order too. */
   readonly services: readonly MapService[];
   readonly pools: readonly MapPool[];
   /** The recent failovers and handovers, the newest first. */
@@ -72,6 +74,8 @@ export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "
   readonly hasNamesake: boolean;
   /** The node that answers ARP and NDP. */
   readonly leader?: string;
+  /** What else the search finds it by: the IPs of its pods, and the MAC address of its leader. */
+  readonly otherAddresses: readonly string[];
   /** The nodes that are up, and have a session with a router that gets the route. */
   readonly bgpNodes: readonly string[];
   /** The severity of the Service's worst problem. */
@@ -93,7 +97,7 @@ export function pageReportOf(
     singleNodeServices: report.singleNodeServices,
     routers,
     nodes,
-    services: servicesOf(report, routers),
+    services: servicesOf(report, routers, view),
     pools: report.pools.map((pool) => ({
       ...pool,
       isInvalid: view.errors.some(
@@ -136,6 +140,7 @@ function nodesOf({ nodes, sessions }: ClusterReport, { snapshot }: ClusterView):
 function servicesOf(
   { services, problems }: ClusterReport,
   routers: readonly Router[],
+  { snapshot }: ClusterView,
 ): MapService[] {
   const severities = new Map(
     problems
@@ -145,13 +150,20 @@ function servicesOf(
   );
   const byName = Map.groupBy(services, ({ service }) => shortName(service));
   const isDelivered = deliveryCheck(routers);
-  return services.map(
+  const slices = Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice);
+  const podIpsOf = (name: string): string[] =>
+    (slices.get(name) ?? [])
+      .flatMap(({ endpoints }) => endpoints ?? [])
+      .flatMap(({ addresses }) => addresses);
+  const sorted = services.toSorted((a, b) => compareNaturally(a.service, b.service));
+  return sorted.map(
     ({ service: name, addresses, pool, state, health, layer2, bgp, lostPods, staleRoutes }) => {
       const severity = (lostPods ?? staleRoutes) === undefined ? severities.get(name) : "error";
       return {
         name,
         hasNamesake: byName.get(shortName(name))?.length !== 1,
         addresses,
+        otherAddresses: [...podIpsOf(name), ...(layer2?.mac ? [layer2.mac] : [])],
         state,
         health,
         bgpNodes: bgp.filter(isDelivered).map(({ node }) => node),

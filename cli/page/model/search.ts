@@ -23,6 +23,8 @@ export interface Found extends Pick<PageReport, "services" | "nodes"> {
 interface Texts {
   /** Names and addresses. Any part of one matches. */
   readonly names: readonly string[];
+  /** Addresses that only the panel shows. Only a whole one matches, because "10" is in most. */
+  readonly details?: readonly string[];
   /** States and protocols. Only the start matches, because "Unreachable" isn't "reachable". */
   readonly labels: readonly string[];
 }
@@ -81,10 +83,10 @@ export function search(report: PageReport, query: string, isPartial = false): Fo
 
 /**
  * The IP or the name in a term that people paste from elsewhere: a URL, an address with a port, a
- * Service's DNS name, or kubectl's "service/web".
+ * host route, a Service's DNS name, or kubectl's "service/web".
  */
 function plainTerm(term: string): string {
-  const name = term.replace(/^(svc|services?|nodes?)\//, "");
+  const name = term.replace(/^(svc|services?|nodes?)\/|\/(32|128)$/, "");
   const authority = /^\w+:\/\/([^/?#]+)/.exec(name)?.[1] ?? name;
   const [, ipv6, other] = /^\[(.+)\](?::\d*)?$|^([^:]+):\d*$/.exec(authority) ?? [];
   return (ipv6 ?? other ?? authority).replace(/^([a-z][^.]*)\.([^.]+)(\.svc(\..*)?)?$/, "$2/$1");
@@ -118,8 +120,8 @@ function matchesOf(report: PageReport, term: string, isPartial: boolean): Matche
   });
   const address = tryParseIpAddress(term);
   const whole = address === undefined ? term : formatIpAddress(address);
-  const isEqual = ({ names, labels }: Texts): boolean =>
-    [...names, ...labels].some((text) => text.toLowerCase() === whole);
+  const isEqual = ({ names, labels, details = [] }: Texts): boolean =>
+    [...names, ...labels, ...details].some((text) => text.toLowerCase() === whole);
   const exact = select(isEqual);
   if (!isPartial && !isEmpty(exact)) return exact;
   return select(
@@ -135,6 +137,7 @@ function textsOfService(service: MapService): Texts {
   const [namespace = ""] = name.split("/");
   return {
     names: [name, namespace, shortName(name), ...addresses, pool],
+    details: service.otherAddresses,
     labels: [
       state,
       STATE_LABELS[state],
