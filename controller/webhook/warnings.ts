@@ -1,5 +1,6 @@
 /** Warnings about a resource that is valid, but probably doesn't do what its author means. */
 import { hostBitsWarnings } from "../../lib/config/ip-address-pool.ts";
+import { unknownNamesIn } from "../../lib/config/unknown-names.ts";
 import {
   bgpPeers,
   type CustomResource,
@@ -73,25 +74,23 @@ export async function peerWarnings({ spec }: CustomResource): Promise<readonly s
 
 /** A warning for each name in a list of the spec that no stored object of this type has. */
 async function missingObjects(
-  { spec }: CustomResource,
+  object: CustomResource,
   field: string,
   type: ResourceType<CustomResource>,
   { existing, isDryRun }: WarningContext,
 ): Promise<string[]> {
-  const names = namesIn(fieldsOf(spec)[field]);
+  const names = namesIn(fieldsOf(object.spec)[field]);
   // A dry run stores nothing, so the objects in the rest of its file would seem to be missing.
   if (isDryRun || names.length === 0) return [];
   const objects = await unlessSlowOrFailing(existing.list(type));
   if (objects === undefined) return [];
   const stored = new Set(objects.map(({ metadata }) => metadata.name));
-  return names
-    .filter((name) => !stored.has(name))
-    .map((name) => {
-      const advice = stored.has(name.toLowerCase())
-        ? "Write the name in lowercase."
-        : "Correct the name if it's misspelled.";
-      return `spec.${field}: ${type.kind} ${quoteMistyped(name)} doesn't exist yet. ${advice}`;
-    });
+  return unknownNamesIn(object, field, objects).map((name) => {
+    const advice = stored.has(name.toLowerCase())
+      ? "Write the name in lowercase."
+      : "Correct the name if it's misspelled.";
+    return `spec.${field}: ${type.kind} ${quoteMistyped(name)} doesn't exist yet. ${advice}`;
+  });
 }
 
 /** A warning for each name with a typing mistake, in a list whose names Herald can't look up. */

@@ -70,8 +70,6 @@ export interface L2Advertisement {
   readonly name: string;
   /** Names of the selected pools, sorted. They exist in the same Config. */
   readonly pools: readonly string[];
-  /** The names in `ipAddressPools` that no pool has. Absent if there are none. */
-  readonly unknownPools?: readonly string[];
   /** Set if it has `ipAddressPoolSelectors`, and they match no pool. */
   readonly selectsNoPool?: true;
   /** A node may lead the VIPs if any of these selectors matches it, or if there are none. */

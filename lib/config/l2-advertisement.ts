@@ -39,15 +39,8 @@ export function readL2Advertisement(
   pools: readonly SelectablePool[],
 ): L2Advertisement {
   const field = readSpec(object, errors);
-  // `readPools` reports the errors of this field.
-  const { value: named } = field("ipAddressPools");
-  const known = poolsByName(pools);
-  const unknownPools = Array.isArray(named)
-    ? named.filter((name) => typeof name === "string" && !known.has(name))
-    : [];
   return {
     name: object.name,
-    ...(unknownPools.length > 0 && { unknownPools }),
     ...readPools(field, pools),
     nodeSelectors: readSelectors(field("nodeSelectors"), "nodeSelectors"),
     serviceSelectors: readSelectors(field("serviceSelectors"), "serviceSelectors"),

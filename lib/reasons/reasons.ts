@@ -23,8 +23,10 @@ type Use = keyof typeof REASONS;
 /** An identifier for programs, such as "NoReadyEndpoint". */
 export type Reason = { [U in Use]: keyof (typeof REASONS)[U] }[Use];
 
-/** Why clients can't reach a Service that has an IP. */
-export type UnreachableReason = Exclude<keyof typeof ANNOUNCED_REASONS, "Reachable" | "Announced">;
+/** Why clients can't reach a Service that has an IP. Only a prediction has NoBgpPeer. */
+export type UnreachableReason =
+  | Exclude<keyof typeof ANNOUNCED_REASONS, "Reachable" | "Announced">
+  | "NoBgpPeer";
 
 /** A row whose causes are in the table too. */
 type CheckedRow = Row & { readonly causes?: readonly Reason[]; readonly meaning?: string };

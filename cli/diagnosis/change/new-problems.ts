@@ -19,15 +19,14 @@ export function newProblems(
   const known = new Set(objectProblems(before.serving.view, serviceCidrs).map(identityOf));
   return objectProblems(after.serving.view, serviceCidrs)
     .filter((problem) => !known.has(identityOf(problem)))
-    .map(({ severity, subject, reason, message, nextStep, command }) => {
+    .map(({ severity, subject, reason, message, nextStep }) => {
       const { chosen = [] } = after.services.get(`${subject.namespace}/${subject.name}`) ?? {};
-      const isAboutLiveCluster = command !== undefined && nextStep.includes("this command");
       return {
         severity,
         subject,
         reason: EFFECT_REASONS[reason] ?? reason,
         message: withoutAddresses(message, (each) => chosen.includes(each), "its new IP"),
-        nextStep: isAboutLiveCluster ? "" : nextStep,
+        nextStep,
       };
     });
 }

@@ -1,7 +1,6 @@
 /** Compares Herald's resources in two states of a cluster. */
 
-import type { CustomResource } from "../../../lib/kube/objects.ts";
-import { fieldsOf } from "../../../lib/status/parse-statuses.ts";
+import { unknownNamesIn } from "../../../lib/config/unknown-names.ts";
 import { quoteMistyped } from "../../../lib/typing-mistakes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { Effect } from "./effect.ts";
@@ -41,7 +40,7 @@ function unknownNames({ snapshot }: ClusterView): Effect[] {
   ];
   return references.flatMap(({ kind, objects, field, to }) =>
     objects.flatMap((object) =>
-      namesMissingIn(to, fieldsOf(object.spec)[field]).map((name): Effect => ({
+      unknownNamesIn(object, field, to).map((name): Effect => ({
         severity: "warning",
         subject: { kind, namespace, name: object.metadata.name },
         reason: UNKNOWN_NAME,
@@ -50,11 +49,4 @@ function unknownNames({ snapshot }: ClusterView): Effect[] {
       })),
     ),
   );
-}
-
-function namesMissingIn(objects: readonly CustomResource[], names: unknown): string[] {
-  return [names]
-    .flat()
-    .filter((name) => typeof name === "string")
-    .filter((name) => !objects.some(({ metadata }) => metadata.name === name));
 }

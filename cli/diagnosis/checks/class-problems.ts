@@ -65,7 +65,7 @@ export function serviceClassProblems(view: ClusterView): Problem[] {
         return [{ ...problem, nextStep }];
       }
       if (hasSourceRanges(service)) return [{ ...problem, nextStep: createAgain(service, own) }];
-      const nextStep = "If Herald should handle this Service, change its class with this command.";
+      const nextStep = "If Herald should handle this Service, change its class.";
       return [{ ...problem, nextStep, command: changeClass(service, own) }];
     });
 }

@@ -4,12 +4,13 @@
  */
 import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { formatCommunity } from "../../../lib/config/bgp/community.ts";
+import type { BgpNode } from "../../../lib/diagnosis/cluster/bgp-nodes.ts";
 import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 import { backupLevelOf } from "../../../lib/placement/backup-routes.ts";
 import { routesTo } from "../../../lib/placement/bgp-routes.ts";
 import { DEFAULT_LOCAL_PREF, formatPrefix, type Route } from "../../../lib/placement/route.ts";
 import { parseIngress } from "../../../lib/placement/service-pool.ts";
-import { type BgpNode, BgpPrediction } from "../serving/bgp-prediction.ts";
+import { BgpPrediction } from "../serving/bgp-prediction.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A route that a node sends to some of its peers. */

@@ -1,37 +1,20 @@
 /** Predicts the BGP routes of each node, with the functions that the speakers use. */
 import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
-import { type BgpConfig, parseBgp, resourcesForNode } from "../../../lib/config/bgp/parse-bgp.ts";
-import { configText } from "../../../lib/config/config.ts";
-import { matchesAny } from "../../../lib/config/label-selector.ts";
-import { bgpResourcesOf } from "../../../lib/diagnosis/cluster/parse-cluster.ts";
+import { type BgpConfig, parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
+import {
+  type Advertiser,
+  advertisersOf,
+  alikeNodesOf,
+  type BgpNode,
+} from "../../../lib/diagnosis/cluster/bgp-nodes.ts";
 import { familyBits, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { backupLevelOf } from "../../../lib/placement/backup-routes.ts";
-import {
-  announcementsOf,
-  type BgpAnnouncement,
-  type BgpContext,
-  type ServiceWithEndpoints,
-} from "../../../lib/placement/bgp-routes.ts";
-import { isUsableForBgp, type NodeInfo } from "../../../lib/placement/eligibility.ts";
+import type { BgpAnnouncement, ServiceWithEndpoints } from "../../../lib/placement/bgp-routes.ts";
 import { routesOfNode } from "../../../lib/placement/node-routes.ts";
 import { reaches } from "../../../lib/placement/route-peers.ts";
 import { formatPrefix, prefixOf } from "../../../lib/placement/route.ts";
 import { parseIngress } from "../../../lib/placement/service-pool.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-
-/** A node, and the BGP configuration as its speaker reads it. */
-export interface BgpNode {
-  readonly name: string;
-  readonly context: BgpContext;
-  /** The BGPPeers that select the node. */
-  readonly peers: readonly BgpPeer[];
-}
-
-/** A node, and what the advertisements let it announce, whether or not a peer gets that. */
-export interface Advertiser {
-  readonly node: BgpNode;
-  readonly announcements: readonly BgpAnnouncement[];
-}
 
 /** What a node announces in one block of addresses, by the text of the prefix. */
 interface NodeRoutes {
@@ -48,8 +31,6 @@ interface Senders {
 /** The BGP routes in one state of a cluster. */
 export class BgpPrediction {
   readonly #view: ClusterView;
-  /** The nodes that may advertise routes, grouped by their advertisements. */
-  readonly #alike: readonly (readonly BgpNode[])[];
   /** The Services whose routes can affect each other, by the prefix that `#blockOf` returns. */
   #blocks: ReadonlyMap<string, readonly { readonly entry: ServiceWithEndpoints }[]> | undefined;
   readonly #routes = new Map<string, readonly NodeRoutes[]>();
@@ -58,33 +39,11 @@ export class BgpPrediction {
 
   constructor(view: ClusterView) {
     this.#view = view;
-    const { parts, coverage } = view.cluster;
-    const usable = parts.nodes.filter((node) => isUsableForBgp(node, coverage.options));
-    const nodes = view.snapshot.bgpAdvertisements.length === 0 ? [] : usable;
-    const alike = Map.groupBy(
-      nodes.map((node) => bgpNodeOf(node, view)),
-      ({ context: { bgp, node, cannotForward } }) =>
-        configText([
-          cannotForward,
-          bgp.advertisements.filter((ad) => matchesAny(ad.nodeSelectors, node.labels)),
-        ]),
-    );
-    this.#alike = [...alike.values()];
   }
 
   /** The nodes that an advertisement lets announce the Service. */
-  advertisersOf({ info, serving }: ServiceWithEndpoints): Advertiser[] {
-    return this.#alike.flatMap((nodes) => {
-      // With the policy Cluster, the result is the same for all these nodes.
-      let announcements: readonly BgpAnnouncement[] | undefined;
-      const advertisers = nodes.map((node) => {
-        if (announcements === undefined || info.localTraffic) {
-          announcements = announcementsOf(info, serving, node.context);
-        }
-        return { node, announcements };
-      });
-      return advertisers.filter((each) => each.announcements.length > 0);
-    });
+  advertisersOf(service: ServiceWithEndpoints): Advertiser[] {
+    return advertisersOf(service, this.#view.cluster);
   }
 
   /** Whether the node's speaker runs, and has a session over which it sends the address. */
@@ -186,16 +145,16 @@ export class BgpPrediction {
   #routesIn(block: string): readonly NodeRoutes[] {
     const known = this.#routes.get(block);
     if (known !== undefined) return known;
-    const { snapshot, cluster } = this.#view;
+    const { cluster } = this.#view;
     const services = this.#servicesIn(block);
     const differ = services.some(({ info }) => info.localTraffic);
-    const routes = this.#alike.flatMap((nodes) => {
+    const routes = alikeNodesOf(cluster).flatMap((nodes) => {
       let byPrefix: NodeRoutes["byPrefix"] | undefined;
       return nodes.map((node) => {
         if (byPrefix === undefined || differ) {
           const all = routesOfNode(services, node.context, () => ({
             nodes: cluster.parts.nodes.filter(({ name }) => name !== node.name),
-            bgp: (this.#ofAllNodes ??= parseBgp(bgpResourcesOf(snapshot), []).config),
+            bgp: (this.#ofAllNodes ??= parseBgp(cluster.parts.resources, []).config),
           }));
           byPrefix = Map.groupBy(all, ({ route }) => formatPrefix(route));
         }
@@ -205,20 +164,4 @@ export class BgpPrediction {
     this.#routes.set(block, routes);
     return routes;
   }
-}
-
-function bgpNodeOf(node: NodeInfo, { snapshot, cluster, errors }: ClusterView): BgpNode {
-  const { name, labels } = node;
-  // A conflict between two resources concerns only the nodes that both select.
-  const bgp = errors.some(({ kind }) => kind.startsWith("BGP"))
-    ? parseBgp(resourcesForNode(bgpResourcesOf(snapshot), labels), [labels], cluster.parts.bgp)
-        .config
-    : cluster.parts.bgp;
-  const { config, options } = cluster.coverage;
-  const cannotForward = cluster.reports.byNode.get(name)?.backupRoutes !== undefined;
-  return {
-    name,
-    context: { config, options, bgp, node, cannotForward },
-    peers: [...bgp.peers.values()].filter((peer) => matchesAny(peer.nodeSelectors, labels)),
-  };
 }

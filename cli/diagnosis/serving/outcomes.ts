@@ -5,12 +5,14 @@
  */
 
 import type { Explanation } from "../../../lib/diagnosis/explanation.ts";
+import { explainMissingPod } from "../../../lib/diagnosis/reachability/shared-address.ts";
+import { explainUnannounced } from "../../../lib/diagnosis/reachability/unannounced.ts";
+import { explainLostRoutes } from "../../../lib/diagnosis/reachability/unrouted.ts";
 import { familyOf, formatIpAddress } from "../../../lib/net/ip-address.ts";
 import { inFamily, servesOn } from "../../../lib/placement/endpoints.ts";
 import { parseIngress } from "../../../lib/placement/service-pool.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
 import { BgpPrediction } from "./bgp-prediction.ts";
-import { explainFailure, explainLostRoutes } from "./failures.ts";
 import { LeaderPrediction } from "./leader-prediction.ts";
 
 /** Whether a Service is served. All addresses are canonical text. */
@@ -66,7 +68,10 @@ export class Outcomes {
     const leader = this.leaderOf(key);
     const isSent = this.bgp.advertisersOf(entry).some((each) => this.bgp.sends(each, address));
     const nextHops = isSent ? this.nextHopsOf(address) : [];
-    return explainFailure(entry, address, leader === undefined ? nextHops : [leader], this.view);
+    const receivers = leader === undefined ? nextHops : [leader];
+    return receivers.length > 0
+      ? explainMissingPod(receivers, address, entry.info)
+      : explainUnannounced({ ...entry, routes: [] }, this.view.cluster, address);
   }
 
   /** The nodes that get the Service's traffic. This takes much longer than `of`. */
@@ -159,7 +164,7 @@ export function lossOf(key: string, before: Outcomes, after: Outcomes): Explanat
   const entry = after.view.services.get(key);
   if (unrouted === undefined || entry === undefined) return undefined;
   if (after.isLeaderInSubnet(key) !== false) return undefined;
-  return explainLostRoutes(entry, unrouted, after.view);
+  return explainLostRoutes(entry, unrouted, after.view.cluster);
 }
 
 function addressesOf({ info }: ServiceEntry): string[] {

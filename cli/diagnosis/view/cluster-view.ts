@@ -103,8 +103,8 @@ export function viewOf(
   assumed: Partial<SpeakerSummary> = {},
   previous?: ClusterView,
 ): ClusterView {
-  const { cluster, errors } = parseCluster(stored, { assumed, previous: previous?.cluster });
-  const { speakerStatuses, downNodes, unreachableNodes } = cluster.parts;
+  const cluster = parseCluster(stored, { assumed, previous: previous?.cluster });
+  const { speakerStatuses, downNodes, unreachableNodes, errors } = cluster.parts;
   const snapshot = { ...stored, speakerStatuses };
   const leaders = leaderStatusesOf(snapshot, cluster);
   const services = entriesOf(snapshot, cluster, leaders, previous);

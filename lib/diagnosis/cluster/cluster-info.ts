@@ -1,7 +1,7 @@
 /** The cluster-wide state that the diagnosis of every Service depends on. */
 
-import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
-import type { Config } from "../../config/config.ts";
+import type { BgpConfig, BgpResources } from "../../config/bgp/parse-bgp.ts";
+import type { Config, FieldError } from "../../config/config.ts";
 import { type CustomResource, keyOf, type Service } from "../../kube/objects.ts";
 import { localSharersByIp } from "../../placement/backup-routes.ts";
 import {
@@ -23,6 +23,14 @@ export interface ClusterParts extends Liveness {
   /** The pools and L2Advertisements, without the resources that have errors. */
   readonly config: Config;
   readonly bgp: BgpConfig;
+  /** The objects from which `config` and `bgp` are read, also those that have errors. */
+  readonly resources: BgpResources &
+    Readonly<Record<"pools" | "advertisements" | "l2Advertisements", readonly CustomResource[]>>;
+  /**
+   * Errors in the configuration. Speakers can still use the version of an object before its error,
+   * which the cluster no longer has.
+   */
+  readonly errors: readonly FieldError[];
   /**
    * Set if `bgp.peers` is empty only because nobody has read the BGPPeers. That's so in the
    * controller, which doesn't watch them.

@@ -16,7 +16,7 @@ function neverHeard(reporter: string, ...nodes: string[]): CustomResource {
 
 function livenessWith(speakerStatuses: CustomResource[], refutedReports: object[] = []): Liveness {
   const configurationStates = [resource(CONTROLLER_STATE, {}, { refutedReports })];
-  return parseCluster(snapshotWith({ speakerStatuses, configurationStates }), {}).cluster.parts;
+  return parseCluster(snapshotWith({ speakerStatuses, configurationStates }), {}).parts;
 }
 
 test("a node that the speakers have lost is down, and its speaker isn't ready", () => {

@@ -1,6 +1,5 @@
 /** Builds the one picture of the cluster by which the controller and the plugin judge Services. */
-import { type BgpResources, parseBgp } from "../../config/bgp/parse-bgp.ts";
-import type { FieldError } from "../../config/config.ts";
+import { parseBgp } from "../../config/bgp/parse-bgp.ts";
 import { parseConfig } from "../../config/parse-config.ts";
 import { externalIpUsers } from "../../placement/external-ips.ts";
 import { nodeInfo } from "../../placement/object-info.ts";
@@ -8,7 +7,7 @@ import { controllerSettingsOf } from "../../status/controller-settings.ts";
 import { type SpeakerSummary, speakerSummaryOf } from "../../status/herald-pods.ts";
 import { type SessionStatus, sessionStatus } from "../../status/parse-statuses.ts";
 import { withoutStaleReports } from "../../status/speaker-status.ts";
-import { ClusterInfo, localSharersOf } from "./cluster-info.ts";
+import { ClusterInfo, type ClusterParts, localSharersOf } from "./cluster-info.ts";
 import { type Liveness, livenessOf } from "./liveness.ts";
 import { hasStaleBgpStatuses } from "./restarts.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -42,11 +41,11 @@ const UNKNOWN_SESSION = {
   lastError: undefined,
 };
 
-/** Parses and indexes the objects. `errors` are those of the configuration. */
+/** Parses and indexes the objects. */
 export function parseCluster(
   objects: ClusterObjects,
   { controller = controllerSettingsOf(objects.configurationStates), assumed, previous }: Knowledge,
-): { readonly cluster: ClusterInfo; readonly errors: readonly FieldError[] } {
+): ClusterInfo {
   const speakerStatuses = withoutStaleReports(objects.speakerStatuses, objects.pods);
   const current = { ...objects, speakerStatuses };
   const actual = livenessOf(current, speakerSummaryOf(current, controller));
@@ -55,28 +54,30 @@ export function parseCluster(
   const nodes = objects.nodes.map(nodeInfo);
   const config = parseConfig(objects, previous?.parts.config);
   const labels = nodes.map((node) => node.labels);
-  const bgp = parseBgp(bgpResourcesOf(objects), labels, previous?.parts.bgp);
-  const cluster = new ClusterInfo({
+  const resources = resourcesOf(objects);
+  const bgp = parseBgp(resources, labels, previous?.parts.bgp);
+  return new ClusterInfo({
     ...liveness,
     namespace: objects.namespace,
     nodes,
     config: config.config,
     bgp: bgp.config,
+    resources,
+    errors: [...config.errors, ...bgp.errors],
     ...(objects.bgpPeers === undefined && { arePeersUnknown: true }),
     sessions: sessionsOf(objects, liveness),
     speakerStatuses,
     externalIpUsers: externalIpUsers(objects.services, loadBalancerClass),
     localSharers: localSharersOf(objects.services, objects.bgpStatuses),
   });
-  return { cluster, errors: [...config.errors, ...bgp.errors] };
 }
 
-/** The resources from which the speakers read their BGP configuration. */
-export function bgpResourcesOf(objects: ClusterObjects): BgpResources {
-  const { bgpPeers: peers, bgpAdvertisements: advertisements, pools } = objects;
-  if (peers === undefined) return { advertisements, pools };
-  const { communities = [], bfdProfiles = [] } = objects;
-  return { peers, advertisements, communities, bfdProfiles, pools };
+/** The resources from which the speakers read their configuration. */
+function resourcesOf(objects: ClusterObjects): ClusterParts["resources"] {
+  const { pools, l2Advertisements, bgpAdvertisements: advertisements } = objects;
+  const { bgpPeers: peers = [], communities, bfdProfiles = [] } = objects;
+  const common = { pools, l2Advertisements, advertisements };
+  return communities === undefined ? common : { ...common, peers, communities, bfdProfiles };
 }
 
 /** The BGP sessions. Those that a speaker has left behind are in the state Unknown. */

@@ -1,11 +1,11 @@
 /** Advice on how to announce a pool that no advertisement includes. */
 
 import { shell } from "../../shell-command.ts";
-import { quoteMistyped } from "../../typing-mistakes.ts";
 import { listOf } from "../../wording.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
 import type { Explanation } from "../explanation.ts";
+import { unknownPoolsOf } from "./faulty-resources.ts";
 import { selectingNoPool } from "./unmatched-selectors.ts";
 
 /**
@@ -18,8 +18,8 @@ export function advertisementAdvice(
 ): Pick<Explanation, "nextStep" | "command"> {
   const { namespace, config, bgp } = cluster.parts;
   const unmatched = selectingNoPool(cluster);
-  const unknownNames = config.l2Advertisements.flatMap(({ name, unknownPools = [] }) =>
-    unknownPools.map((unknown) => `${quoteMistyped(unknown)} in L2Advertisement "${name}"`),
+  const unknownNames = unknownPoolsOf(cluster).map(
+    (each) => `${each.pool} in ${each.advertisement}`,
   );
   const add =
     `Add "${pool}" to spec.ipAddressPools of an L2Advertisement or a BGPAdvertisement ` +
@@ -50,7 +50,7 @@ export function advertisementAdvice(
     spec: { ipAddressPools: [pool] },
   };
   return {
-    nextStep: `Create an L2Advertisement for "${pool}" with this command. ${unless}`,
+    nextStep: `Create an L2Advertisement for "${pool}". ${unless}`,
     command: shell`echo ${JSON.stringify(resource)} | kubectl create --filename -`,
   };
 }

@@ -1,17 +1,16 @@
 /** Finds out why no router gets a route to a Service, although some nodes may advertise it. */
 
-import { matchesAny } from "../../config/label-selector.ts";
 import { familyOf } from "../../net/ip-address.ts";
-import { announcementsOf, type BgpAnnouncement } from "../../placement/bgp-routes.ts";
-import type { NodeInfo } from "../../placement/eligibility.ts";
 import { isAddressedTo, reaches } from "../../placement/route-peers.ts";
 import { shell, type ShellCommand } from "../../shell-command.ts";
 import { listPodsCommand } from "../../status/herald-pods.ts";
 import { quoteMistyped } from "../../typing-mistakes.ts";
 import { listOf } from "../../wording.ts";
+import { type Advertiser, advertisersOf } from "../cluster/bgp-nodes.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { isDown, isServing } from "../cluster/restarts.ts";
 import { explainMissingFamily, explainUnsent, listSessions } from "./bgp.ts";
+import { describeErrors, describeFaultyAdvertisements } from "./faulty-resources.ts";
 import { describeKeptRoutes, keptRouteTimes } from "./kept-routes.ts";
 import { type Unreachable, unreachable, unreported } from "./result.ts";
 import { describeAddresses, type ServiceState } from "./service-state.ts";
@@ -19,31 +18,23 @@ import { selectingNoNode, withKind } from "./unmatched-selectors.ts";
 
 const OR_REFUSED = "If so, look for updatesFailing in the speakers' logs.";
 
-/** A node, and what the advertisements let it announce, whether or not a peer gets that. */
-export interface AdvertisingNode {
-  readonly node: NodeInfo;
-  readonly announcements: readonly BgpAnnouncement[];
-}
-
-/** The nodes that an advertisement lets announce the Service, or only one of its addresses. */
-export function advertisingNodesOf(
-  { info, serving }: ServiceState,
-  { parts: { nodes, bgp }, coverage: { config, options } }: ClusterInfo,
-  address: string | undefined,
-): AdvertisingNode[] {
-  return (bgp.advertisements.length === 0 ? [] : nodes).flatMap((node) => {
-    const all = announcementsOf(info, serving, { config, options, bgp, node });
-    const announcements = all.filter(({ ip }) => address === undefined || ip === address);
+/**
+ * Why no router gets the route to an address of the Service. Undefined if no advertisement lets a
+ * node announce it.
+ *
+ * @param predicted the address, if the cluster is a predicted one
+ */
+export function explainUnrouted(
+  state: ServiceState,
+  cluster: ClusterInfo,
+  predicted?: string,
+): Unreachable | undefined {
+  const advertisers = advertisersOf(state, cluster).flatMap(({ node, announcements: all }) => {
+    const announcements = all.filter(({ ip }) => predicted === undefined || ip === predicted);
     return announcements.length === 0 ? [] : { node, announcements };
   });
-}
-
-/** Why none of these nodes sends a router the route to an address of the Service. */
-export function explainUnrouted(
-  advertisers: readonly AdvertisingNode[],
-  { routes }: ServiceState,
-  cluster: ClusterInfo,
-): Unreachable {
+  if (advertisers.length === 0) return undefined;
+  const { routes } = state;
   const ingress = [...new Set(advertisers.flatMap(ipsOf))];
   const address = describeAddresses({ ingress });
   const running = advertisers.filter(({ node }) => isServing(node.name, cluster.parts));
@@ -51,11 +42,32 @@ export function explainUnrouted(
   const reported = routes.length > 0 ? explainUnsent(routes, { ingress }, cluster) : undefined;
   if (reported !== undefined) return reported;
 
+  const isPredicted = predicted !== undefined;
   const cause =
     cluster.parts.arePeersUnknown === true
       ? explainUnknownPeers(running, address, cluster)
-      : ingress.map((ip) => explainPeers(advertisers, ip, cluster)).find(Boolean);
+      : ingress.map((ip) => explainPeers(advertisers, { ip, isPredicted }, cluster)).find(Boolean);
   return cause ?? explainSessions(running, ingress, cluster);
+}
+
+/**
+ * Why an address isn't served over BGP in a predicted cluster, while its layer 2 leader is outside
+ * its subnet.
+ */
+export function explainLostRoutes(
+  state: ServiceState,
+  address: string,
+  cluster: ClusterInfo,
+): Unreachable {
+  const cause =
+    explainUnrouted({ ...state, routes: [] }, cluster, address) ??
+    unreachable(
+      "NoEligibleNode",
+      `No node serves ${address} over BGP.${describeFaultyAdvertisements(cluster)}`,
+      "Check the pools and the nodeSelectors of the BGPAdvertisement.",
+    );
+  const layer2 = "Layer 2 mode doesn't help, because the leader isn't in that subnet.";
+  return { ...cause, message: `${cause.message} ${layer2}` };
 }
 
 /** Explains that only these nodes can announce an address, and that none has a ready speaker. */
@@ -88,8 +100,8 @@ function explainAbsentSpeakers(
 
 /** Why no BGPPeer of a running speaker is configured to get the IP. Undefined if one is. */
 function explainPeers(
-  advertisers: readonly AdvertisingNode[],
-  ip: string,
+  advertisers: readonly Advertiser[],
+  { ip, isPredicted }: { readonly ip: string; readonly isPredicted: boolean },
   cluster: ClusterInfo,
 ): Unreachable | undefined {
   const { bgp, namespace } = cluster.parts;
@@ -97,9 +109,9 @@ function explainPeers(
   const family = familyOf(ip);
   const ofIp = advertisers.filter((each) => ipsOf(each).includes(ip));
   const withPeer = ofIp.filter(({ node, announcements }) =>
-    peers
-      .filter(({ nodeSelectors }) => matchesAny(nodeSelectors, node.labels))
-      .some((peer) => announcements.some((each) => each.ip === ip && reaches(peer, each, family))),
+    node.peers.some((peer) =>
+      announcements.some((each) => each.ip === ip && reaches(peer, each, family)),
+    ),
   );
   if (withPeer.some(({ node }) => isServing(node.name, cluster.parts))) return undefined;
   if (withPeer.length > 0) return explainAbsentSpeakers(namesOf(withPeer), ip, cluster);
@@ -110,12 +122,14 @@ function explainPeers(
     const names = named.map(({ name }) => name);
     return explainMissingFamily(ip, names, namespace);
   }
+  // In the cluster as it is, `doctor` lists the errors by themselves.
+  const reason = isPredicted ? "NoBgpPeer" : "NoBgpSession";
+  const errors = isPredicted ? describeErrors("BGPPeer", cluster) : "";
   const unmatched = selectingNoNode(withKind("BGPPeer", named), cluster);
   if (unmatched !== undefined) {
     const { resource, clause, nextStep, command } = unmatched;
-    const message = `No router gets a route to ${ip}, because ${clause}.`;
-    const fault = unreachable("NoBgpSession", message, nextStep, command);
-    return { ...fault, lacksPeer: true, selectsNoNode: resource };
+    const message = `No router gets a route to ${ip}, because ${clause}.${errors}`;
+    return { ...unreachable(reason, message, nextStep, command), selectsNoNode: resource };
   }
   const missing = [...new Set(all.flatMap((each) => each.peers))];
   const why = (): string => {
@@ -127,13 +141,12 @@ function explainPeers(
     const names = listOf(missing.map(quoteMistyped));
     return `it's advertised only to ${names}, and no valid BGPPeer has such a name`;
   };
-  const fault = unreachable(
-    "NoBgpSession",
-    `No router gets a route to ${ip}, because ${why()}.`,
+  return unreachable(
+    reason,
+    `No router gets a route to ${ip}, because ${why()}.${errors}`,
     "Correct spec.peers of the BGPAdvertisement, or create or correct the BGPPeer.",
     listPeers(namespace),
   );
-  return { ...fault, lacksPeer: true };
 }
 
 /**
@@ -141,7 +154,7 @@ function explainPeers(
  * hold passwords, so the controller doesn't read them.
  */
 function explainUnknownPeers(
-  advertisers: readonly AdvertisingNode[],
+  advertisers: readonly Advertiser[],
   address: string,
   { parts: { sessions, namespace } }: ClusterInfo,
 ): Unreachable | undefined {
@@ -163,7 +176,7 @@ function explainUnknownPeers(
 
 /** What the sessions say about routes that the configuration allows, but that no node reports. */
 function explainSessions(
-  advertisers: readonly AdvertisingNode[],
+  advertisers: readonly Advertiser[],
   ingress: readonly string[],
   cluster: ClusterInfo,
 ): Unreachable {
@@ -201,10 +214,10 @@ function listPeers(namespace: string): ShellCommand {
     --namespace ${namespace}`;
 }
 
-function namesOf(advertisers: readonly AdvertisingNode[]): string[] {
-  return advertisers.map(({ node }) => node.name);
+function namesOf(advertisers: readonly Advertiser[]): string[] {
+  return advertisers.map(({ node }) => node.name).toSorted();
 }
 
-function ipsOf({ announcements }: AdvertisingNode): string[] {
+function ipsOf({ announcements }: Advertiser): string[] {
   return announcements.map(({ ip }) => ip);
 }
