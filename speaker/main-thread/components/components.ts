@@ -75,9 +75,10 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   });
   context.informers.services.listen({ onChange: (change) => gained.serviceChanged(change) });
   const bgp = createBgpAnnouncer(context, reporters, gained);
-  const tester = createConnectionTester(context, reporters, (service) =>
-    reconcilers.tableReconciler.endpointCountOf(service),
-  );
+  const tester = createConnectionTester(context, reporters, {
+    podCountOf: (service) => reconcilers.tableReconciler.endpointCountOf(service),
+    podNodesOf: (service) => reconcilers.tableReconciler.endpointNodesOf(service),
+  });
   const reconcilers: Reconcilers = createReconcilers(context, reporters, bgp, gained);
   const metalLbSpeakers = createMetalLbSpeakers(context);
   const counters = registerMetrics(context, announced, bgp);

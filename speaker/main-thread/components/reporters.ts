@@ -5,6 +5,7 @@ import { serviceL2Statuses } from "../../../lib/kube/objects.ts";
 import { tcpPortsOf } from "../../../lib/placement/object-info.ts";
 import type { SpeakerSettings } from "../../../lib/status/speaker-status.ts";
 import { ConnectionTester } from "../connection-test/connection-tester.ts";
+import type { ConnectionTesterOptions } from "../connection-test/options.ts";
 import type { BgpAnnouncer } from "../peering/bgp-announcer.ts";
 import type { SpeakerOptions, ThreadListener } from "../speaker-options.ts";
 import { AnnouncedServices } from "../status/announced-services.ts";
@@ -125,13 +126,13 @@ function settingsOf(options: SpeakerOptions): SpeakerSettings {
 export function createConnectionTester(
   { options, table, informers }: Context,
   { leaderStatuses }: Reporters,
-  podCountOf: (service: string) => number,
+  pods: Pick<ConnectionTesterOptions, "podCountOf" | "podNodesOf">,
 ): ConnectionTester {
   return new ConnectionTester({
     ...options,
     table,
     leads: (service) => leaderStatuses.leads(service),
-    podCountOf,
+    ...pods,
     isTurnedOff: (key) =>
       !options.connectionTest ||
       disablesConnectionTest(informers.services.get(key)?.metadata ?? {}),

@@ -20,8 +20,8 @@ import type { Timer } from "../../../lib/runtime/clock.ts";
 import { Deadlines } from "../../state-machine/deadlines.ts";
 import { Cooldown } from "./cooldown.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
-import { portsToTest } from "./service-outcome.ts";
-import type { TesterView } from "./tester-view.ts";
+import { isFailure, portsToTest } from "./service-outcome.ts";
+import { PODS_START_MS, type TesterView } from "./tester-view.ts";
 
 /** The time from the appearance of a leader's status without a result until the first test. */
 const NEW_LEADER_DELAY_MS = 1_000;
@@ -70,6 +70,8 @@ export class TestSchedule {
   readonly #cooldowns = new Map<string, Cooldown>();
   /** The Services whose deadline a second pod has postponed. That happens once for a deadline. */
   readonly #postponed = new Set<string>();
+  /** The Services whose status has a failure, or no result. */
+  readonly #unproven = new Set<string>();
   /** The Services that this speaker is testing now. */
   readonly #running = new Set<string>();
   /** The earliest time at which the rate limit allows the test of another port. */
@@ -93,17 +95,29 @@ export class TestSchedule {
   /** Schedules or cancels the test of a Service after one of its ServiceL2Statuses has changed. */
   statusChanged(service: string): void {
     const leader = this.#cluster.leaderOf(service);
+    this.#unproven.delete(service);
     if (leader === undefined) return this.#deadlines.clear(service);
+    if (leader.test === undefined || isFailure(leader.test.result)) this.#unproven.add(service);
     const { clock, node } = this.#options;
     if (leader.test === undefined) {
       this.#cooldowns.get(service)?.allowEarlyRetry(clock.now());
       return this.#testWithin(service, NEW_LEADER_DELAY_MS);
     }
-    if (leader.test.from !== node) this.cooldownOf(service)?.start(leader.test.result, clock.now());
-    if (this.#deadlines.get(service) !== undefined) return;
-    if (this.#options.isTurnedOff(service)) return this.endCooldown(service);
+    const { from, result } = leader.test;
+    // Without an ARP or NDP reply, a test sends no SYN.
+    if (from !== node && result !== "NoHost") this.cooldownOf(service)?.start(result, clock.now());
+    const isKnown = this.#deadlines.get(service) !== undefined;
+    if (!isKnown && this.#options.isTurnedOff(service)) return this.endCooldown(service);
+    // This speaker can be the tester by the time of the retry.
+    if (isFailure(result) && (from !== node || !isKnown)) return this.retry(service, "newFailure");
+    if (isKnown) return;
     // A speaker that starts finds many Services with a result. Spread them over the interval.
     this.#testWithin(service, this.#intervalMs() * this.#options.random.next());
+  }
+
+  /** Retries all failures when the pods of a node that has returned have had time to start. */
+  nodeReturned(): void {
+    for (const service of this.#unproven) this.#testWithin(service, PODS_START_MS);
   }
 
   /** Schedules an early test after a change of the Service or its pods, if it has a leader. */
@@ -147,6 +161,11 @@ export class TestSchedule {
     // If all Services fail, retries use at most half of the rate, so that new Services don't wait.
     const testAllMs = (this.#cluster.statuses.size * 1000) / PORTS_PER_SECOND;
     this.#testWithin(service, Math.max(RETRY_MS[kind], 2 * testAllMs) * this.#portFactor(service));
+  }
+
+  /** Schedules a test at this time, unless one is due earlier. */
+  testBy(service: string, at: number): void {
+    this.#testWithin(service, at - this.#options.clock.now());
   }
 
   /**

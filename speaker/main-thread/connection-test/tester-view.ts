@@ -7,6 +7,7 @@ import type { CustomResource } from "../../../lib/kube/objects.ts";
 import { rank } from "../../../lib/placement/rank.ts";
 import { leaderAmong } from "../../../lib/status/leader.ts";
 import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
+import type { PeerState } from "../../election/election-protocol.ts";
 import type { MemberInfo } from "../../election/messages/message.ts";
 import { RESTART_TIMEOUT_MS } from "../../election/timing.ts";
 import { describeInterfaces, interfacesAs, isInSubnet } from "../../election/vip/interfaces.ts";
@@ -14,6 +15,15 @@ import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { serviceOf } from "../status/writers/leader-statuses.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import type { TestStatus } from "./service-outcome.ts";
+
+/**
+ * For how long a node that is down explains why its pods fail (milliseconds). Kubernetes stops
+ * using them after 50 seconds. If it doesn't, the node is only unreachable, and the failure is
+ * news.
+ */
+const LOST_PODS_MS = 60_000;
+/** The time that the pods of a node get to start, after its speaker is back (milliseconds). */
+export const PODS_START_MS = 5_000;
 
 /**
  * A ServiceL2Status: its metadata, and the fields of its `status`. Those are all optional, because
@@ -42,6 +52,8 @@ export class TesterView {
   readonly alive = new Set<string>();
   /** The other nodes that are down, or that this node can't reach. */
   readonly #down = new Set<string>();
+  /** Until when the pods of each node that has gone down are expected to fail. */
+  readonly #podsLostUntil = new Map<string, number>();
   /** When the speaker of each other node last went away while its node stayed up. */
   readonly #stoppedAt = new Map<string, number>();
   /** The other nodes whose speakers have lost the API server, and so can't write a result. */
@@ -64,6 +76,7 @@ export class TesterView {
       this.#infos.set(message.node, message.info);
       setIncluded(this.#unsynced, message.node, !message.info.isSynced);
     } else if (message.kind === "member") {
+      this.#notePods(message.node, message.state);
       setIncluded(this.#down, message.node, message.state === "down");
       setIncluded(this.alive, message.node, message.state === "alive");
       if (message.state === "down") this.#stoppedAt.delete(message.node);
@@ -71,6 +84,18 @@ export class TesterView {
         this.#stoppedAt.set(message.node, this.#options.clock.now());
       }
     }
+  }
+
+  #notePods(node: string, state: PeerState): void {
+    const now = this.#options.clock.now();
+    const until = this.podsLostUntil(node);
+    if (state === "down") this.#podsLostUntil.set(node, now + LOST_PODS_MS);
+    if (state === "alive") this.#podsLostUntil.set(node, Math.min(until, now + PODS_START_MS));
+  }
+
+  /** Until when the node's pods are expected to fail, because it went down. */
+  podsLostUntil(node: string): number {
+    return this.#podsLostUntil.get(node) ?? -Infinity;
   }
 
   /** Whether the time that the leader's speaker gets for a restart has run at or after `since`. */
@@ -97,12 +122,14 @@ export class TesterView {
 
   /**
    * Whether the ServiceL2Status still belongs to the Service's leader, and the leader is another
-   * node. If not, the VIP has moved, and a test that began before says nothing about it.
+   * node with the same interfaces. If not, a test that began before says nothing about the VIP.
    */
-  isStillLeader(service: string, { metadata }: LeaderStatus): boolean {
-    if (this.#options.leads(service)) return false;
-    const current = this.leaderOf(service)?.metadata;
-    return current?.name === metadata.name && current.uid === metadata.uid;
+  isStillLeader(service: string, leader: LeaderStatus): boolean {
+    const current = this.leaderOf(service);
+    if (current === undefined || this.#options.leads(service)) return false;
+    const { name, uid } = leader.metadata;
+    const isSameObject = current.metadata.name === name && current.metadata.uid === uid;
+    return isSameObject && hasSameInterfaces(current, leader);
   }
 
   /**
@@ -129,6 +156,14 @@ export class TesterView {
     });
     return rank(service, candidates)[0] === self;
   }
+}
+
+/** Whether two versions of a ServiceL2Status have the VIP on the same interfaces. */
+export function hasSameInterfaces(
+  a: Pick<LeaderStatus, "mac" | "interfaces">,
+  b: Pick<LeaderStatus, "mac" | "interfaces">,
+): boolean {
+  return a.mac === b.mac && JSON.stringify(a.interfaces) === JSON.stringify(b.interfaces);
 }
 
 function setIncluded(nodes: Set<string>, node: string, isIncluded: boolean): void {

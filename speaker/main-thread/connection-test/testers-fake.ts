@@ -119,6 +119,7 @@ export class TesterFixture {
   /** If set, the leader answers, and the Service has these ports. */
   ports: Map<number, PortState> | undefined;
   pods = 2;
+  podNodes: string[] = [];
   isTurnedOff = false;
   hasKubeProxy: boolean | undefined = true;
   /** When each SYN was sent, and to which IPv4 address. */
@@ -163,6 +164,7 @@ export class TesterFixture {
         table,
         leads: () => this.leaders.includes(node),
         podCountOf: () => this.pods,
+        podNodesOf: () => this.podNodes,
         isTurnedOff: () => this.isTurnedOff,
         forwarding: { hasKubeProxy: () => this.hasKubeProxy },
         tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],
@@ -209,8 +211,13 @@ export class TesterFixture {
 
   /** Tells the other testers about a new state of node1's speaker. */
   setLeaderState(state: PeerState, before: PeerState): void {
-    for (const tester of this.testers.slice(1)) {
-      tester.onThreadMessage({ kind: "member", node: "node1", state, before });
+    this.setState("node1", state, before);
+  }
+
+  /** Tells the other testers about a new state of a node's speaker. */
+  setState(node: string, state: PeerState, before: PeerState): void {
+    for (const tester of this.testers.toSpliced(NODES.indexOf(node), 1)) {
+      tester.onThreadMessage({ kind: "member", node, state, before });
     }
   }
 

@@ -7,7 +7,7 @@ import { FakeClock } from "../../../../lib/runtime/clock-fake.ts";
 import { sleep } from "../../../../lib/runtime/clock.ts";
 import { silentLogger } from "../../../../lib/runtime/log-fake.ts";
 import { seededRandom } from "../../../../lib/runtime/random-fake.ts";
-import { LeaderStatuses } from "./leader-statuses.ts";
+import { LeaderStatuses, type LedAddress } from "./leader-statuses.ts";
 import { StatusObjects } from "./status-objects.ts";
 
 const namespace = "metallb-system";
@@ -68,6 +68,10 @@ class Speaker {
 
   lead(service: string, isRestricted = false): void {
     this.#statuses.setLeading(service, { address, isRestricted });
+  }
+
+  leadOn(interfaces: LedAddress["interfaces"], isRestricted = false): void {
+    this.#statuses.setLeading(SERVICE, { address: { ...address, interfaces }, isRestricted });
   }
 
   nodeOfMetalLb(service: string): string | undefined {
@@ -374,5 +378,59 @@ describe("LeaderStatuses, when a leader has died", () => {
     expect(inFlight).toBe(6);
     await clock.advance(1_500);
     expect(statuses()).toEqual(services.flatMap(() => leader("node2")));
+  });
+});
+
+describe("the result of the connection test", () => {
+  const [eth1, eth0] = address.interfaces;
+  const vlan = { ...eth0, name: "eth0.100" };
+  const stored = (): CustomResource => api.peekAll(serviceL2Statuses)[0] ?? expect.unreachable();
+  const hasResult = (): boolean => "test" in Object(stored().status);
+
+  async function addResult(): Promise<void> {
+    await clock.advance(5_000);
+    const status = { ...Object(stored().status), test: { result: "Connected" } };
+    api.put(serviceL2Statuses, { ...stored(), status });
+    await clock.advance(1);
+  }
+
+  test.each([
+    ["goes with another interface", [eth1], false],
+    ["goes with a VLAN that has the same MAC address", [vlan], false],
+    ["stays if an advertisement only names the same interface", [eth0], true],
+  ])("%s", async (_, interfaces, stays) => {
+    const speaker = start("node1");
+    speaker.leadOn([eth0]);
+    await addResult();
+    speaker.leadOn(interfaces, true);
+    speaker.leadOn(interfaces, true);
+    await clock.advance(5_000);
+    expect(hasResult()).toBe(stays);
+  });
+
+  test("for the new interfaces survives later writes", async () => {
+    const speaker = start("node1");
+    speaker.leadOn([eth0]);
+    await addResult();
+    speaker.leadOn([eth1]);
+    await addResult();
+    speaker.leadOn([eth1], true);
+    await clock.advance(5_000);
+    expect(hasResult()).toBe(true);
+  });
+
+  test.each([
+    [[eth1], false],
+    [[vlan], false],
+    [[eth0], true],
+  ])("after a restart with %j stays: %s", async (interfaces, stays) => {
+    start("node1").leadOn([eth0], true);
+    await addResult();
+    await stop();
+    const restarted = start("node1");
+    await clock.advance(1);
+    restarted.leadOn(interfaces);
+    await clock.advance(5_000);
+    expect(hasResult()).toBe(stays);
   });
 });

@@ -11,6 +11,7 @@ import { ObjectsByService } from "../../../../lib/kube/objects-by-service.ts";
 import { type CustomResource, STATUS_SERVICE_LABEL } from "../../../../lib/kube/objects.ts";
 import { identityOf } from "../../../../lib/kube/strip.ts";
 import { type Clock, rfc3339Seconds, type Timer } from "../../../../lib/runtime/clock.ts";
+import { leaderStatus } from "../../../../lib/status/parse-statuses.ts";
 import type { LeadReason } from "../../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../../layer2/network-interface.ts";
 import {
@@ -91,6 +92,8 @@ export class LeaderStatuses {
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
   /** The Services that another node has led beside this one, each with its next check. */
   readonly #contested = new Map<string, Timer>();
+  /** The interfaces on which this node announces each Service that it leads, sorted by name. */
+  readonly #interfaces = new Map<string, LedAddress["interfaces"]>();
   readonly #listener: LeaderListener;
 
   constructor(node: string, statuses: StatusObjects, clock: Clock, listener: LeaderListener) {
@@ -112,6 +115,7 @@ export class LeaderStatuses {
       own,
       leading === undefined ? undefined : statusOf(this.#node, service, leading),
     );
+    this.#setInterfaces(service, own, leading && sortedInterfacesOf(leading.address));
     if (wasConfirmed === this.#confirmed.has(service)) return;
     this.#otherLeaders.delete(service);
     this.#contested.get(service)?.cancel();
@@ -121,6 +125,22 @@ export class LeaderStatuses {
       if (wasConfirmed) this.#statuses.cancelCorrection(object.metadata.name);
       else this.#replace(service, object);
     }
+  }
+
+  /**
+   * Removes the result of the connection test if the interfaces have changed, because it says
+   * nothing about the new ones. A status without a result gets a new test.
+   */
+  #setInterfaces(service: string, own: string, interfaces?: LedAddress["interfaces"]): void {
+    if (interfaces === undefined) return void this.#interfaces.delete(service);
+    const before = this.#interfaces.get(service);
+    this.#interfaces.set(service, interfaces);
+    const stored = this.#found.objectsOf(service).find(({ metadata }) => metadata.name === own);
+    const hasChanged =
+      before === undefined
+        ? stored !== undefined && namesOtherInterfaces(stored, interfaces)
+        : JSON.stringify(before) !== JSON.stringify(interfaces);
+    if (hasChanged) this.#statuses.patchOnce(own, { test: null });
   }
 
   /**
@@ -157,7 +177,11 @@ export class LeaderStatuses {
     const service = serviceOf(change.object);
     if (service === undefined || !this.#confirmed.has(service)) return;
     const { name } = change.object.metadata;
-    if (name !== objectName("l2", this.#node, service)) this.#replace(service, change.object);
+    if (name !== objectName("l2", this.#node, service)) {
+      this.#replace(service, change.object);
+    } else if (namesOtherInterfaces(change.object, this.#interfaces.get(service) ?? [])) {
+      this.#statuses.patchOnce(name, { test: null });
+    }
   }
 
   /**
@@ -215,7 +239,7 @@ function statusOf(
   service: string,
   { address, isRestricted }: LedService,
 ): ReturnType<typeof serviceStatus> {
-  const interfaces = address.interfaces.toSorted((a, b) => compareText(a.name, b.name));
+  const interfaces = sortedInterfacesOf(address);
   return serviceStatus(node, service, {
     // As in MetalLB, a status without this field means that the node answers on all interfaces.
     interfaces: isRestricted ? interfaces.map(({ name }) => ({ name })) : null,
@@ -223,6 +247,17 @@ function statusOf(
     reason: address.isConfirmed ? address.reason : null,
     mac: interfaces[0]?.mac ?? null,
   });
+}
+
+function sortedInterfacesOf({ interfaces }: LedAddress): LedAddress["interfaces"] {
+  return interfaces.toSorted((a, b) => compareText(a.name, b.name));
+}
+
+/** Whether a stored ServiceL2Status, such as one of an earlier process, has other interfaces. */
+function namesOtherInterfaces(stored: CustomResource, actual: LedAddress["interfaces"]): boolean {
+  const { mac, interfaces } = leaderStatus(stored);
+  if (mac !== undefined && mac !== actual[0]?.mac) return true;
+  return interfaces.length > 0 && interfaces.join() !== actual.map(({ name }) => name).join();
 }
 
 /**
