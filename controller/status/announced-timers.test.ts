@@ -1,5 +1,7 @@
+/** The condition metallb.io/Announced in cases that no change of an object follows. */
 import { expect, onTestFinished, test } from "vitest";
 import { l2Status, pod, service, session } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
 import { bgpSessionStates, pods, serviceL2Statuses, services } from "../../lib/kube/objects.ts";
 import { namespace, ReporterFixture } from "./reporter-fake.ts";
 
@@ -25,4 +27,15 @@ test("reports a speaker that is stuck in its start, without a change or a resync
   expect(fixture.condition).toMatch(/^True Announced/);
   await fixture.pass(80_000);
   expect(fixture.condition).toMatch(/^False NoSpeaker/);
+});
+
+test("writes the condition again after a 404 of a starting API server", async () => {
+  const fixture = new ReporterFixture();
+  onTestFinished(() => fixture.stop());
+  const error = new KubeError({ code: 404, reason: "NotFound", message: "no such resource" });
+  fixture.client.failNext({ verb: "patch", plural: "services", error });
+  fixture.client.put(serviceL2Statuses, l2Status("web", "node1"));
+  await fixture.start();
+  await fixture.pass(20_000);
+  expect([fixture.patches, fixture.condition]).toEqual([2, expect.stringMatching(/^True/)]);
 });
