@@ -6,6 +6,7 @@ import {
   NOW,
   reportsDown,
   resource,
+  service,
   snapshotWith,
   speakerStatus,
 } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
@@ -39,4 +40,14 @@ test.each([
 test("the BGPSessionState that a starting speaker has only created is no session", () => {
   const { sessions, problems } = explainCluster(snapshotWith({ bgpSessions: [resource("a", {})] }));
   expect([sessions, problems]).toEqual([[], []]);
+});
+
+test("a new Service whose only node is down isn't called starting", () => {
+  const web = service("web", "10.0.0.1", { externalTrafficPolicy: "Local" });
+  const snapshot = snapshotWith({
+    services: [{ ...web, metadata: { ...web.metadata, creationTimestamp: NOW } }],
+    endpointSlices: [endpoints("web", "node3")],
+    speakerStatuses: [reportsDown("node1", "node3"), reportsDown("node2", "node3")],
+  });
+  expect(explainCluster(snapshot).services[0]?.state).toBe("unreachable");
 });

@@ -18,17 +18,3 @@ export function problemsOf(changes: Partial<Snapshot>): string[] {
     ({ severity, reason, subject: { kind, name } }) => `${severity} ${reason} ${kind}/${name}`,
   );
 }
-
-/**
- * Diagnoses the Service default/web in the fake cluster with these changes, and returns "reason:
- * message next step". By default, no node reports that it leads the Service.
- */
-export function webWith(changes: Partial<Snapshot>): string {
-  const [web] = explainCluster(snapshotWith({ l2Statuses: [], ...changes })).services;
-  const { reason, message, nextStep } = web?.problem ?? {
-    reason: "reachable",
-    message: web?.summary,
-    nextStep: "",
-  };
-  return `${reason}: ${message} ${nextStep}`;
-}

@@ -4,9 +4,9 @@ import { compareText } from "../../../lib/compare-text.ts";
 import type { FieldError } from "../../../lib/config/config.ts";
 import type { ClusterInfo } from "../../../lib/diagnosis/cluster/cluster-info.ts";
 import type { Environment } from "../../../lib/diagnosis/cluster/environment.ts";
-import { Leaders } from "../../../lib/diagnosis/cluster/leaders.ts";
+import { leadersIn } from "../../../lib/diagnosis/cluster/leaders.ts";
 import { parseCluster } from "../../../lib/diagnosis/cluster/parse-cluster.ts";
-import { hasStaleBgpStatuses, isStillProxied } from "../../../lib/diagnosis/cluster/restarts.ts";
+import { hasStaleBgpStatuses } from "../../../lib/diagnosis/cluster/restarts.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import { sentRoutes } from "../../../lib/diagnosis/reachability/bgp.ts";
 import {
@@ -24,7 +24,6 @@ import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 import type { DownNodes } from "../../../lib/status/down-nodes.ts";
 import type { SpeakerSummary } from "../../../lib/status/herald-pods.ts";
 import {
-  leaderStatus,
   type LeaderStatus,
   routeStatus,
   type RouteStatus,
@@ -106,7 +105,7 @@ export function viewOf(
   const cluster = parseCluster(stored, { assumed, previous: previous?.cluster });
   const { speakerStatuses, downNodes, unreachableNodes, errors } = cluster.parts;
   const snapshot = { ...stored, speakerStatuses };
-  const leaders = leaderStatusesOf(snapshot, cluster);
+  const leaders = leadersIn(snapshot, cluster.parts);
   const services = entriesOf(snapshot, cluster, leaders, previous);
   const table = tableOf(services, cluster);
   return {
@@ -121,25 +120,6 @@ export function viewOf(
     leaders: leadersOf(leaders, table),
     moves: movesOf(snapshot.speakerStatuses),
   };
-}
-
-/**
- * Returns the ServiceL2Status of each Service's current leader, by "namespace/name". It leaves out
- * the statuses that a failed speaker has left behind.
- */
-function leaderStatusesOf(
-  snapshot: Snapshot,
-  { parts }: ClusterInfo,
-): ReadonlyMap<string, LeaderStatus> {
-  const services = new Map(snapshot.services.map((service) => [keyOf(service), service]));
-  const statuses = Map.groupBy(snapshot.l2Statuses.map(leaderStatus), ({ service }) => service);
-  const leaders = new Leaders(parts);
-  const found = [...new Set([...statuses.keys(), ...services.keys()])].flatMap((key) => {
-    const trustsProxy = (node: string): boolean =>
-      isStillProxied(node, services.get(key), snapshot);
-    return leaders.of(key, statuses.get(key) ?? [], trustsProxy) ?? [];
-  });
-  return new Map(found.map((status) => [status.service, status]));
 }
 
 function entriesOf(

@@ -1,14 +1,15 @@
 /** Which node leads a Service's VIP, by the statuses and the moves of the speakers that run. */
-import type { CustomResource } from "../../kube/objects.ts";
+import { type CustomResource, keyOf } from "../../kube/objects.ts";
 import {
   leaderAmong,
   statusUpdaterOf,
   type UnreachableReportCounter,
   unreachableReportCounterOf,
 } from "../../status/leader.ts";
-import type { LeaderStatus } from "../../status/parse-statuses.ts";
+import { leaderStatus, type LeaderStatus } from "../../status/parse-statuses.ts";
 import type { ClusterParts } from "./cluster-info.ts";
-import { keepsVips, mayBeProxied } from "./restarts.ts";
+import { isStillProxied, keepsVips, mayBeProxied } from "./restarts.ts";
+import type { Snapshot } from "./snapshot.ts";
 
 /** Finds the leaders of Services in one state of the cluster. */
 export class Leaders {
@@ -47,4 +48,23 @@ export class Leaders {
       this.#countUnreachableReports,
     );
   }
+}
+
+/**
+ * Returns the ServiceL2Status of each Service's current leader, by "namespace/name". It leaves out
+ * the statuses that a failed speaker has left behind.
+ */
+export function leadersIn(
+  snapshot: Snapshot,
+  parts: ClusterParts,
+): ReadonlyMap<string, LeaderStatus> {
+  const services = new Map(snapshot.services.map((service) => [keyOf(service), service]));
+  const statuses = Map.groupBy(snapshot.l2Statuses.map(leaderStatus), ({ service }) => service);
+  const leaders = new Leaders(parts);
+  const found = [...new Set([...statuses.keys(), ...services.keys()])].flatMap((key) => {
+    const trustsProxy = (node: string): boolean =>
+      isStillProxied(node, services.get(key), snapshot);
+    return leaders.of(key, statuses.get(key) ?? [], trustsProxy) ?? [];
+  });
+  return new Map(found.map((status) => [status.service, status]));
 }

@@ -1,13 +1,8 @@
 import { describe, expect, test } from "vitest";
-import {
-  endpoints,
-  l2Status,
-  service,
-  snapshotWith,
-} from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
-import { type EndpointSlice, services as serviceType } from "../../../lib/kube/objects.ts";
-import { stripFor } from "../../../lib/kube/strip.ts";
-import { explainCluster } from "./report-fake.ts";
+import { type EndpointSlice, services as serviceType } from "../../kube/objects.ts";
+import { stripFor } from "../../kube/strip.ts";
+import { endpoints, l2Status, service, snapshotWith } from "../cluster/snapshot-fake.ts";
+import { judge } from "./reachability-fake.ts";
 
 describe("a Service with session affinity", () => {
   const ports = [{ port: 80 }, { port: 443 }, { port: 443, protocol: "UDP" as const }];
@@ -24,7 +19,7 @@ describe("a Service with session affinity", () => {
     Object.assign(Object(object.status).test, rest);
     const [plain, sticky] = (["None", "ClientIP"] as const).map((sessionAffinity) => {
       const web = stripFor(serviceType)(service("web", "10.0.0.1", { ports, sessionAffinity }));
-      return explainCluster(snapshotWith({ services: [web], l2Statuses: [object] })).services[0];
+      return judge(snapshotWith({ services: [web], l2Statuses: [object] })).services[0];
     });
     expect(sticky).toEqual({ ...plain, summary: `${plain?.summary}${added}` });
   });
@@ -37,7 +32,7 @@ describe("a Service with session affinity", () => {
     const stateWith = (spec: object): unknown => {
       const services = [service("web", "10.0.0.1", { sessionAffinity: "ClientIP", ...spec })];
       const l2Statuses = [l2Status("web", "node1", "FirstInRank", result)];
-      return explainCluster(snapshotWith({ services, l2Statuses })).services[0]?.state;
+      return judge(snapshotWith({ services, l2Statuses })).services[0]?.state;
     };
     expect(stateWith({})).toBe("uncertain");
     expect(stateWith({ externalTrafficPolicy: "Local" })).toBe(certain);
@@ -51,7 +46,7 @@ describe("a test with one SYN", () => {
   function reportOf(result: string, slices: EndpointSlice[], spec = {}, connections = one): object {
     const l2Statuses = [l2Status("web", "node1", "FirstInRank", result, connections)];
     const services = [service("web", "10.0.0.1", spec)];
-    const { services: reports } = explainCluster(
+    const { services: reports } = judge(
       snapshotWith({ services, l2Statuses, endpointSlices: slices }),
     );
     return { state: reports[0]?.state, hasNote: reports[0]?.summary.includes(note) };
@@ -85,7 +80,7 @@ describe("a test with one SYN", () => {
 test("a failed test of a former address is ignored", () => {
   const object = l2Status("web", "node1", "FirstInRank", "Silence");
   Object(object.status).test.address = "10.0.0.9";
-  const [web] = explainCluster(snapshotWith({ l2Statuses: [object] })).services;
+  const [web] = judge(snapshotWith({ l2Statuses: [object] })).services;
   expect(web?.state).toBe("untested");
   expect(web?.summary).not.toContain("10.0.0.9");
 });

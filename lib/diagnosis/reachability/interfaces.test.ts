@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import type { SpeakerStatus } from "../../status/speaker-status.ts";
 import {
   bgpStatus,
   l2Status,
@@ -7,10 +8,9 @@ import {
   service,
   snapshotWith,
   speakerStatus,
-} from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
-import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
-import { explainCluster, webWith } from "./report-fake.ts";
+} from "../cluster/snapshot-fake.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { judge, webWith } from "./reachability-fake.ts";
 
 describe("a dual-stack Service with a leader", () => {
   const lan = { name: "eth0", addresses: ["10.0.0.11/24"] };
@@ -25,7 +25,7 @@ describe("a dual-stack Service with a leader", () => {
       speakerStatuses: [speakerStatus("node1", status)],
       ...more,
     };
-    return `${explainCluster(snapshotWith(changes)).services[0]?.state} ${webWith(changes)}`;
+    return `${judge(snapshotWith(changes)).services[0]?.state} ${webWith(changes)}`;
   }
 
   test("is degraded if IPv6 is off on its leader", () => {
@@ -69,7 +69,7 @@ test("the advice for a node without an interface is about that node's advertisem
     l2Statuses: [],
     speakerStatuses: [speakerStatus("node2", { addressesWithoutInterface: ["10.0.0.1"] })],
   });
-  const { message, command } = explainCluster(snapshot).services[0]?.problem ?? {};
+  const { message, command } = judge(snapshot).services[0]?.problem ?? {};
   expect(message).toMatch(/^node2 .* L2Advertisement: eth9\.$/);
   expect(command).toBe("kubectl edit l2advertisements.metallb.io b --namespace metallb-system");
 });

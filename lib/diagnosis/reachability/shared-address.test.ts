@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { Service } from "../../kube/objects.ts";
 import {
   bgpStatus,
   endpoints,
@@ -8,12 +9,9 @@ import {
   service,
   session,
   snapshotWith,
-} from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
-import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
-import { reachabilityOf } from "../../../lib/diagnosis/reachability/reachability.ts";
-import type { Service } from "../../../lib/kube/objects.ts";
-import { viewOf } from "../view/cluster-view.ts";
-import { serviceReport } from "./service-report.ts";
+} from "../cluster/snapshot-fake.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { judge } from "./reachability-fake.ts";
 
 const annotations = { "metallb.io/allow-shared-ip": "key" };
 
@@ -26,17 +24,14 @@ function local(name: string): Service {
  * "mail" counts as older, and has its pod on node1.
  */
 function reasonsWith(podsOfWeb: string[], changes: Partial<Snapshot>): string[] {
-  const { services, cluster } = viewOf(
+  const { services } = judge(
     snapshotWith({
       services: [local("mail"), local("web")],
       endpointSlices: [endpoints("mail", "node1"), endpoints("web", ...podsOfWeb)],
       ...changes,
     }),
   );
-  return [...services.values()].map((entry) => {
-    const result = reachabilityOf(entry, cluster);
-    return result?.kind === "unreachable" ? result.reason : "served";
-  });
+  return services.map(({ problem }) => problem?.reason ?? "served");
 }
 
 function ledBy(node: string): Partial<Snapshot> {
@@ -84,20 +79,4 @@ test("with BGP, a dual-stack Service also fails if it shares only its second IP"
     ),
   });
   expect(reasons).toEqual(["served", "NoPodOnLeader"]);
-});
-
-test("a new Service whose only node is down isn't called starting", () => {
-  const { at } = snapshotWith();
-  const mail = local("mail");
-  const view = viewOf(
-    snapshotWith({
-      services: [{ ...mail, metadata: { ...mail.metadata, creationTimestamp: at } }, local("web")],
-      endpointSlices: [endpoints("mail", "node1"), endpoints("web", "node2")],
-      speakerStatuses: [reportsDown("node2", "node1"), reportsDown("node3", "node1")],
-      ...ledBy("node2"),
-    }),
-  );
-  const entry = view.services.get("default/mail");
-  expect.assert(entry !== undefined);
-  expect(serviceReport(entry, view).state).toBe("unreachable");
 });
