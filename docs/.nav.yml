@@ -10,7 +10,9 @@ nav:
       - guides/gitops.md
       - get-started.md
       - guides/platforms.md
-  - Switch from MetalLB: guides/migrate-from-metallb.md
+  - Switch from MetalLB:
+      - guides/migrate-from-metallb.md
+      - guides/go-back-to-metallb.md
   - Expose Services:
       - guides/assign-addresses.md
       - guides/share-an-ip.md

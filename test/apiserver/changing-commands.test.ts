@@ -126,7 +126,7 @@ test.each([
     "metallb.io/AddressAssigned example.org/Other",
   ],
   ["charts/herald/README.md", "Uninstall", "metallb.io/AddressAssigned example.org/Other"],
-  ["docs/guides/migrate-from-metallb.md", "Remove Herald's conditions", "example.org/Other"],
+  ["docs/guides/go-back-to-metallb.md", "Remove Herald's conditions", "example.org/Other"],
 ])("%s leaves no Service that says Reachable", async (page, heading, left) => {
   const types = ["metallb.io/AddressAssigned", "metallb.io/Announced", "example.org/Other"];
   const lastTransitionTime = "2026-01-01T00:00:00Z";

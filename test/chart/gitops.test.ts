@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { CHECKOUT, helm4Path } from "../../lab/programs.ts";
 import { packageVersion } from "../../scripts/chart-render.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
-import { pageBlocks } from "../lab/page-commands.ts";
+import { pageBlocks, SWITCH_PAGES } from "../lab/page-commands.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { compatibleChart } from "../peers/metallb/release.ts";
 import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
@@ -19,12 +19,11 @@ import {
 } from "./gitops-tools.ts";
 import { LocalTerminal, METALLB_ANNOUNCES, WITHOUT_PODS } from "./terminal.ts";
 
-const SWITCH_PAGE = "docs/guides/migrate-from-metallb.md";
 const KEEP_THEIRS = "1. Keep MetalLB's speakers";
 const DELETE_THEIRS = "3. Delete MetalLB's speakers";
 const REVERT = "Revert the commits";
 const WITH_ARGO_CD = "Switch with Argo CD";
-const BLOCKS = ["docs/guides/gitops.md", SWITCH_PAGE].flatMap((page) =>
+const BLOCKS = ["docs/guides/gitops.md", ...SWITCH_PAGES].flatMap((page) =>
   pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")),
 );
 

@@ -11,7 +11,7 @@ import type { Pod, ValidatingWebhookConfiguration } from "../../lib/kube/objects
 import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../lib/placement/exclusion-label.ts";
 import { CHART } from "../../scripts/chart-render.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
-import { PageCommands } from "../lab/page-commands.ts";
+import { PageCommands, SWITCH_PAGES } from "../lab/page-commands.ts";
 import { metalLbChart, metalLbManifests } from "../peers/metallb/installation.ts";
 import { HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
 import {
@@ -93,7 +93,8 @@ describe.each([
   });
 
   function open(page: string, replacements: Readonly<Record<string, string>>): PageCommands {
-    const commands = new PageCommands(shell, `docs/guides/${page}.md`, replacements);
+    const paths = page === "migrate-from-metallb" ? SWITCH_PAGES : `docs/guides/${page}.md`;
+    const commands = new PageCommands(shell, paths, replacements);
     onTestFinished(() => commands.close());
     return commands;
   }

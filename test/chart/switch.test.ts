@@ -10,7 +10,7 @@ import { helm4Path, newestMetalLbChart, programPath } from "../../lab/programs.t
 import { advertisement, pool } from "../../lab/resources.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
-import { PageCommands } from "../lab/page-commands.ts";
+import { PageCommands, SWITCH_PAGES } from "../lab/page-commands.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { compatibleChart, Release } from "../peers/metallb/release.ts";
 import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
@@ -198,7 +198,7 @@ test("keeps frr-k8s while it has routers, and leads to the steps that work", asy
   await expectRefusal(unread);
   expect([await objectsOf("metallb"), await objectsOf("herald")]).toEqual([objects, ""]);
 
-  const guide = new PageCommands(shell, "docs/guides/migrate-from-metallb.md", {
+  const guide = new PageCommands(shell, SWITCH_PAGES, {
     ...WITHOUT_PODS,
     ...METALLB_ANNOUNCES,
     " --wait": "",
@@ -374,7 +374,7 @@ test("leaves CRDs that a release of another name can take over", async () => {
 
 /** Opens the migration guide, to run its commands. Its rollback goes to the first revision. */
 function openGuide(terminal: LocalTerminal, more: Record<string, string> = {}): PageCommands {
-  const guide = new PageCommands(terminal, "docs/guides/migrate-from-metallb.md", {
+  const guide = new PageCommands(terminal, SWITCH_PAGES, {
     ...WITHOUT_PODS,
     "helm pull": "tar --extract --file",
     [`--version ${heraldVersion} --untar --untardir`]: "--directory",

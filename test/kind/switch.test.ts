@@ -4,7 +4,7 @@ import { onTestFinished, test } from "vitest";
 import { eventually } from "../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { AddressHistory } from "../../lab/observers/address-history.ts";
-import { PageCommands } from "../lab/page-commands.ts";
+import { PageCommands, SWITCH_PAGES } from "../lab/page-commands.ts";
 import { RESOURCES } from "../lab/walkthrough/manifests.ts";
 import { BUDGET, expectMembers } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
@@ -93,7 +93,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
   });
 
   test("are served through a switch step by step, and stay in an upgrade of Herald", async () => {
-    const guide = new PageCommands(lab, "docs/guides/migrate-from-metallb.md", {
+    const guide = new PageCommands(lab, SWITCH_PAGES, {
       "oci://REGISTRY/herald": "charts/herald",
     });
     onTestFinished(() => guide.close());

@@ -6,7 +6,7 @@ import { CLIENT } from "../../lab/lab.ts";
 import { addressesOfAll } from "../../lab/observers/observe.ts";
 import { Traffic, type TrafficResults } from "../../lab/observers/traffic.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { PageCommands } from "../lab/page-commands.ts";
+import { PageCommands, SWITCH_PAGES } from "../lab/page-commands.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
 import { loadMetalLb, metalLbValues } from "../peers/metallb/installation.ts";
 import { compatibleChart, Release, type Tool } from "../peers/metallb/release.ts";
@@ -55,7 +55,7 @@ export const MISSING_IMAGE = "localhost:1/herald";
 export function migrationGuide(lab: KindLab, image?: string): PageCommands {
   const flags =
     image === undefined ? "" : ` --reset-then-reuse-values --set image.repository=${image}`;
-  return new PageCommands(lab, "docs/guides/migrate-from-metallb.md", {
+  return new PageCommands(lab, SWITCH_PAGES, {
     "oci://REGISTRY/compat/metallb": compatibleChart(lab) + flags,
     REVISION: "1",
   });

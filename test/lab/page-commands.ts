@@ -26,6 +26,12 @@ import { dirname, join } from "node:path";
 import { CHECKOUT, programPath } from "../../lab/programs.ts";
 import type { KindLab } from "../kind/kind-lab.ts";
 
+/** The guides for the switch from MetalLB, and for the way back. */
+export const SWITCH_PAGES = [
+  "docs/guides/migrate-from-metallb.md",
+  "docs/guides/go-back-to-metallb.md",
+] as const;
+
 /** A fenced block of a Markdown page. */
 export interface PageBlock {
   /** The first word after the fence: `sh`, `yaml`, ...; empty when there is none. */
@@ -107,16 +113,22 @@ export class PageCommands {
   readonly #folder = mkdtempSync(join(tmpdir(), "herald-page-"));
 
   /**
-   * @param page its path in the repository
+   * @param pages its path in the repository, or the paths of pages that a reader follows in turn
    * @param replacements words of the page that are different in the lab
    * @throws Error when the page doesn't contain one of these words
    */
-  constructor(lab: Terminal, page: string, replacements: Readonly<Record<string, string>> = {}) {
+  constructor(
+    lab: Terminal,
+    pages: string | readonly string[],
+    replacements: Readonly<Record<string, string>> = {},
+  ) {
+    const paths = [pages].flat();
+    const page = paths.join(" and ");
     this.#lab = lab;
     this.#page = page;
-    const blocks = pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")).filter(
-      ({ language, file }) => language === "sh" || file !== undefined,
-    );
+    const blocks = paths
+      .flatMap((path) => pageBlocks(readFileSync(join(CHECKOUT, path), "utf8")))
+      .filter(({ language, file }) => language === "sh" || file !== undefined);
     for (const word of Object.keys(replacements)) {
       if (!blocks.some(({ text }) => text.includes(word))) {
         throw new Error(
