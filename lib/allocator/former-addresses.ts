@@ -156,7 +156,11 @@ interface Situation {
   readonly outcome: Outcome;
 }
 
-/** The outcome that gives the Service the oldest lost address of each family that it may have. */
+/**
+ * The outcome that gives the Service the oldest lost address of each family that it may have. For
+ * example, a Service lost 10.0.0.1 and fd00::1, and later 10.0.0.2 and fd00::2. If another Service
+ * now has fd00::1, it gets 10.0.0.1 and fd00::2.
+ */
 function returnToOldest(former: FormerAddresses, situation: Situation): Outcome {
   let { outcome } = situation;
   // What the Service has of an older allocation, it doesn't give up for a younger one.

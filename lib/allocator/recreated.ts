@@ -44,6 +44,9 @@ export function preferRemembered(
 /**
  * Whether the Service takes what it has `found` with its own addresses. These decide neither its
  * pool nor whether it shares, unless it would otherwise take what another Service has left.
+ *
+ * For example, it had 10.0.0.5, and as a new Service, it would share 10.0.0.1 with another one. It
+ * then shares. But if 10.0.0.1 is free because a deleted Service has left it, it takes 10.0.0.5.
  */
 function isBetter(
   state: AllocatorState,

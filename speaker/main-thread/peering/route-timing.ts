@@ -84,7 +84,9 @@ export class RouteTiming {
     for (const { info, serving } of services) {
       if (serving.any) this.#served.set(info.key, info.ingress);
     }
-    // A new address doesn't count, because it would change the aggregate on all nodes, one by one.
+    // If other nodes already serve 10.0.0.5, and this one has no rule for it yet, its 10.0.0.0/24
+    // becomes a backup route. A new Service with 10.0.0.6 doesn't have that effect. It's late on
+    // all nodes, so their aggregates would change one by one, and routers would rehash each time.
     const late = planned.values().filter((each) => each.isWaiting && each.wasServed);
     return {
       // Other Services on the same IP keep their route while one waits.
