@@ -25,6 +25,18 @@ class Reporter {
     return this.#outputs.splice(0);
   }
 
+  returnsAs(incarnation: number): MemberOutput[] {
+    this.declare("dead", true);
+    for (const member of this.#membership.all()) {
+      this.#reports.changed(
+        { ...member, incarnation, state: "alive", isDown: false },
+        false,
+        1_000,
+      );
+    }
+    return this.#outputs.splice(0);
+  }
+
   kernelAnswers(now: number, node = "a"): MemberOutput[] {
     this.#reports.kernelAnswered(addressOf(node), now);
     return this.#outputs.splice(0);
@@ -53,6 +65,14 @@ test("a member is reported as alive, away, or down, when that changes", () => {
   expect(reporter.declare("dead", true)).toEqual([{ ...member, state: "down", before: "away" }]);
   reporter.forget();
   expect(reporter.declare("alive")).toEqual([{ ...member, state: "alive", before: undefined }]);
+});
+
+test("a member that returns counts as restarted if its incarnation has jumped", () => {
+  const reporter = new Reporter("alive");
+  const isBack = { ...member, state: "alive", before: "down" };
+  expect(reporter.returnsAs(1e12)).toEqual([isBack]);
+  expect(reporter.returnsAs(1e12 + 3)).toEqual([isBack]);
+  expect(reporter.returnsAs(1e12 + 20_000)).toEqual([{ ...isBack, isRestarted: true }]);
 });
 
 test("a silent node was heard before if its speaker or its kernel has ever answered", () => {

@@ -10,12 +10,15 @@ import { isRunning, type Member, type Membership } from "./membership.ts";
  * its node may still be pulling the image.
  */
 export const UNREACHABLE_AFTER_MS = { member: 5_000, absent: 90_000 } as const;
+/** Incarnations count from the start of a process in Unix ms, so only a new one adds this many. */
+const RESTART_JUMP = 1_000;
 
 /** Turns changes of the membership into outputs for the user, and reports each problem once. */
 export class MemberReports {
   readonly #membership: Membership;
   readonly #emit: (output: MemberOutput) => void;
   readonly #states = new Map<string, PeerState>();
+  readonly #lastAliveAs = new Map<string, number>();
   /** When to report a dead member whose kernel answers. */
   readonly #unreachableAt = new Map<string, Instant | "reported">();
   readonly #withOtherKey = new Set<string>();
@@ -29,9 +32,11 @@ export class MemberReports {
   }
 
   changed(member: Member, wasRunning: boolean, now: Instant): void {
-    const { node } = member;
+    const { node, incarnation } = member;
     const state = peerStateOf(member);
-    this.#setState(node, state);
+    const jump = incarnation - (this.#lastAliveAs.get(node) ?? incarnation);
+    if (state === "alive") this.#lastAliveAs.set(node, incarnation);
+    this.#setState(node, state, state === "alive" && jump > RESTART_JUMP);
     this.#endUnreachable(node);
     if (state === "away" && member.state === "dead" && wasRunning) {
       this.#unreachableAt.set(node, now + UNREACHABLE_AFTER_MS.member);
@@ -80,13 +85,15 @@ export class MemberReports {
     this.#endUnreachable(node);
     if (this.#states.get(node) === "down") this.#setState(node, "away");
     this.#states.delete(node);
+    this.#lastAliveAs.delete(node);
     this.#withKernelAnswer.delete(node);
   }
 
-  #setState(node: string, state: PeerState): void {
+  #setState(node: string, state: PeerState, isRestarted = false): void {
     const before = this.#states.get(node);
     this.#states.set(node, state);
-    if (state !== before) this.#emit({ kind: "member", node, state, before });
+    if (state === before) return;
+    this.#emit({ kind: "member", node, state, before, ...(isRestarted && { isRestarted }) });
   }
 
   #endUnreachable(node: string): void {

@@ -182,6 +182,19 @@ describe("connection draining", () => {
     expect(fixture.nftRules.draining()).toEqual([{ address: VIP, formerLeader: "a" }]);
   });
 
+  test.each([
+    ["forgets a node that has vanished", "down", undefined],
+    ["keeps a node whose speaker has left", "away", ADDRESSES.a],
+  ] as const)("%s, if it returns with a new speaker", async (_, state, hop) => {
+    const fixture = new NftRulesFixture();
+    const member = { kind: "member", node: "a" } as const;
+    await fixture.onThreadMessage({ ...member, state, before: "alive" });
+    await fixture.lead("a");
+    await fixture.onThreadMessage({ ...member, state: "alive", before: state, isRestarted: true });
+    expect(await fixture.nextHops()).toEqual([hop, hop]);
+    expect(fixture.nftRules.draining()).toHaveLength(hop === undefined ? 0 : 1);
+  });
+
   test("never suspends a node that is back in time", async () => {
     const fixture = new NftRulesFixture();
     await fixture.onThreadMessage({ kind: "member", node: "a", state: "down", before: "alive" });

@@ -136,7 +136,6 @@ export class NftRules {
     this.#state = "stopped";
     this.#timer?.cancel();
     this.#resumeTimer?.cancel();
-    this.#presence.keep(() => false);
     for (const { rules } of this.#ruleSets) rules.stop();
   }
 
@@ -166,7 +165,11 @@ export class NftRules {
         this.#ledBefore.delete(message.address);
         break;
       case "member":
-        if (this.#state !== "stopped") this.#presence.onMember(message);
+        // If a vanished node returns with a new speaker, it has booted, and has no connections.
+        if (message.isRestarted === true && this.#presence.hasVanished(message.node)) {
+          this.#former.keep((_, node) => node !== message.node);
+        }
+        this.#presence.onMember(message);
         break;
       default:
         return;

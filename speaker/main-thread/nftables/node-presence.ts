@@ -3,7 +3,7 @@
  * vanishes without warning may only be paused, or have lost its link, and then still has its
  * connections. A node whose speaker has left before is shutting down.
  */
-import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
+import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { MemberOutput, PeerState } from "../../election/election-protocol.ts";
 
 /**
@@ -25,8 +25,8 @@ export type Presence = PeerState | "awaited" | "suspended";
 export class NodePresence {
   readonly #clock: Clock;
   readonly #onSuspended: () => void;
-  readonly #states = new Map<string, Presence>();
-  readonly #timers = new Map<string, Timer>();
+  /** Each change gets a new entry, so the timer of an earlier one has no effect. */
+  readonly #entries = new Map<string, { state: Presence }>();
 
   constructor(clock: Clock, onSuspended: () => void) {
     this.#clock = clock;
@@ -34,7 +34,7 @@ export class NodePresence {
   }
 
   of(node: string): Presence | undefined {
-    return this.#states.get(node);
+    return this.#entries.get(node)?.state;
   }
 
   hasVanished(node: string): boolean {
@@ -44,25 +44,17 @@ export class NodePresence {
   onMember({ node, state, before }: Extract<MemberOutput, { kind: "member" }>): void {
     // An answer of the kernel isn't enough. After a boot, it has no rules yet, and clients hang.
     if (this.hasVanished(node) && state !== "alive") return;
-    this.#forget(node);
-    if (state !== "down" || before !== "alive") return void this.#states.set(node, state);
-
-    this.#states.set(node, "awaited");
-    const timer = this.#clock.after(PAUSE_GRACE_MS, () => {
-      this.#states.set(node, "suspended");
+    if (state !== "down" || before !== "alive") return void this.#entries.set(node, { state });
+    const entry: { state: Presence } = { state: "awaited" };
+    this.#entries.set(node, entry);
+    this.#clock.after(PAUSE_GRACE_MS, () => {
+      entry.state = "suspended";
       this.#onSuspended();
     });
-    this.#timers.set(node, timer);
   }
 
-  /** Forgets the nodes for which `exists` returns false, and ends their timers. */
+  /** Forgets the nodes for which `exists` returns false. */
   keep(exists: (node: string) => boolean): void {
-    for (const node of this.#states.keys()) if (!exists(node)) this.#forget(node);
-  }
-
-  #forget(node: string): void {
-    this.#timers.get(node)?.cancel();
-    this.#timers.delete(node);
-    this.#states.delete(node);
+    for (const node of this.#entries.keys()) if (!exists(node)) this.#entries.delete(node);
   }
 }
