@@ -266,7 +266,12 @@ const HISTORIES: readonly (readonly [title: string, Series, Firing, values?: obj
   [
     "kube-proxy fails, and is restarted between two scrapes",
     { [KUBE_PROXY_AGE]: "_ _ 20+60x18" },
-    { 'HeraldKubeProxyFails node="node1"': [2, 16] },
+    { 'HeraldKubeProxyFails node="node1"': [2, 17] },
+  ],
+  [
+    "kube-proxy fails, and then the speaker is restarted",
+    { [KUBE_PROXY_AGE]: "_ _ 20 80 stale" },
+    { 'HeraldKubeProxyFails node="node1"': [2, 17] },
   ],
   ...["ConnectionRefused", "NoTargetPort"].map(
     (reason) =>

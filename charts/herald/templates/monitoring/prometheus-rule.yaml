@@ -104,7 +104,7 @@ Each reporter counts once, even if two jobs scrape it.
     "expr" $failedNodes
     "message" "Node {{ $labels.node }} stopped answering in the last 15 minutes, and wasn't drained. Run 'kubectl herald status' to see whether it's back, and check its power and its network")
   (dict "alert" "HeraldKubeProxyFails" "summary" "The rules of kube-proxy are out of date" "values" .kubeProxyFails "see" "the-rules-of-kube-proxy-are-out-of-date"
-    "expr" (printf "min by (namespace, node) (%s) < 900" (printf $aboutNode "herald_kube_proxy_failure_age_seconds" $own))
+    "expr" (printf "time() - max by (namespace, node) (max_over_time((time() - %s)[15m:15s])) < 900" (printf $aboutNode "herald_kube_proxy_failure_age_seconds" $own))
     "message" "In the last 15 minutes, kube-proxy on {{ $labels.node }} said that its rules are out of date. The node keeps its traffic, so connections can fail. Read the log of kube-proxy there")
   (dict "alert" "HeraldAPIServerUnreachable" "summary" "Herald can't reach the API server" "values" .apiServerUnreachable "for" "5m" "see" "herald-cant-reach-the-api-server"
     "expr" (printf "herald_api_fresh{%s} == 0" $own)
