@@ -112,7 +112,7 @@ export const ANNOUNCED_REASONS = {
   StaleRules: {
     status: "Unknown",
     causes: ["KubeProxyFails"],
-    meaning: "Clients use a node whose kube-proxy says that its rules are out of date",
+    meaning: "On a node that announces the Service, kube-proxy calls its rules out of date",
   },
   AddressConflict: {
     status: "False",

@@ -5,7 +5,6 @@
 
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { fixForSession, listSessions } from "../../../lib/diagnosis/reachability/bgp.ts";
-import { UPDATE_PLUGIN } from "../../../lib/status/network-faults.ts";
 import type { SessionStatus } from "../../../lib/status/parse-statuses.ts";
 import { type BackupReason, speakerStatusOf } from "../../../lib/status/speaker-status.ts";
 import { seeTroubleshooting } from "../../../lib/status/troubleshooting.ts";
@@ -34,11 +33,9 @@ export function backupRouteProblems({ snapshot, cluster, downNodes }: ClusterVie
     const { backupRoutes } = speakerStatusOf(object);
     const mayRun = cluster.parts.speakers.all.has(name) && !downNodes.has(name);
     if (backupRoutes === undefined || !mayRun) return [];
-    // The node already has a finding about its kube-proxy, which is the more urgent one.
-    if (cluster.reports.failingKubeProxies.has(name)) return [];
     const { cause, nextStep } = Object.hasOwn(BACKUP_ROUTES, backupRoutes)
       ? BACKUP_ROUTES[backupRoutes]
-      : { cause: `it reports ${backupRoutes}`, nextStep: UPDATE_PLUGIN };
+      : { cause: `it reports ${backupRoutes}`, nextStep: "Read the log of its speaker." };
     const message = `${name} sends backup routes, so routers prefer other nodes, because ${cause}.`;
     const subject = { kind: "Node", name };
     return [{ severity: "warning", subject, reason: "BackupRoutes", message, nextStep }];

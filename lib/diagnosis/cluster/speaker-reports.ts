@@ -18,7 +18,7 @@ export interface SpeakerReports {
   readonly withoutInterface: ReadonlyMap<string, string>;
   /** Everything that the speaker of a node reports, sorted by node. */
   readonly byNode: ReadonlyMap<string, SpeakerStatus>;
-  /** The nodes whose kube-proxy says that it can't write its rules. */
+  /** The nodes whose kube-proxy says that its rules are out of date. */
   readonly failingKubeProxies: ReadonlySet<string>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
   /**

@@ -5,8 +5,8 @@ import { type Reachability, unreachable } from "./result.ts";
 import type { ServiceState } from "./service-state.ts";
 
 /**
- * Names the nodes that announce the Service although their kube-proxy fails. If clients use one of
- * them, a test that has passed proves little, because the rules miss the next change of the pods.
+ * Names the nodes that announce the Service although their kube-proxy fails. A test that has passed
+ * then proves little, because the rules miss the next change of the pods.
  */
 export function withFailingKubeProxies(
   result: Reachability,
@@ -17,14 +17,7 @@ export function withFailingKubeProxies(
   const failing = [...nodes.intersection(reports.failingKubeProxies)].sort();
   if (failing.length === 0) return result;
   const { message, nextStep } = describeKubeProxyFailure(failing);
-  const hasUsualRoute = (node: string): boolean =>
-    reports.byNode.get(node)?.backupRoutes === undefined;
-  const hasBetterRoute = routes.some(({ node }) => hasUsualRoute(node));
-  const isUsed = (node: string): boolean =>
-    node === leader?.node || hasUsualRoute(node) || !hasBetterRoute;
-  if (result.kind === "unreachable" || !failing.some(isUsed)) {
-    return { ...result, message: `${result.message} ${message}` };
-  }
-  const effect = "Clients use those rules, so connections can fail once the Service's pods change.";
+  if (result.kind === "unreachable") return { ...result, message: `${result.message} ${message}` };
+  const effect = "Connections that use those rules can fail once the Service's pods change.";
   return { ...unreachable("StaleRules", `${message} ${effect}`, nextStep), extent: "uncertain" };
 }
