@@ -221,6 +221,16 @@ describe("simulate apply", () => {
     );
   });
 
+  test("a resource that applies despite its error has no last valid version", async () => {
+    const pools = [
+      resource("a", { addresses: ["10.0.0.0/25"] }),
+      resource("b", { addresses: ["10.0.0.0/24"] }),
+    ];
+    const { out } = await run("apply -f file", [FOR_ALL_POOLS], { pools });
+    expect(out).toContain("overlaps");
+    expect(out).not.toContain("the last valid version of");
+  });
+
   test("the end of an advertisement's last valid version can be harm", async () => {
     const invalid = { nodeSelectors: [{ matchExpressions: [{ key: "a", operator: "Is" }] }] };
     const cluster = {

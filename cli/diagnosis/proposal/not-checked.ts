@@ -31,7 +31,8 @@ export function notCheckedFor(
     .filter(({ password }) => password?.kind === "secret" && secrets.includes(password.name))
     .map(({ name }) => name);
   const passwords = [...encryptedPeers, ...peersWithSecret];
-  const invalid = [...new Set(before.errors.map(({ kind, name }) => `${kind} ${name}`))];
+  const refused = before.errors.filter(({ isApplied }) => isApplied !== true);
+  const invalid = [...new Set(refused.map(({ kind, name }) => `${kind} ${name}`))];
   const versions = new Set(
     heraldPodsOf(before.snapshot.pods)
       .flatMap(({ metadata }) => metadata.labels?.["app.kubernetes.io/version"] ?? [])
