@@ -5,10 +5,10 @@ import type { StaleRulesEvidence } from "../election/vip/readiness.ts";
 import type { KubeProxyAnswer } from "../linux/probes/kube-proxy-probe.ts";
 import { StaleRulesDetector } from "./stale-rules.ts";
 
-const HEALTHY: KubeProxyAnswer = { kind: "running" };
+const HEALTHY: KubeProxyAnswer = { kind: "running", failing: [] };
 const REFUSED: KubeProxyAnswer = { kind: "refused" };
 const SILENT: KubeProxyAnswer = { kind: "silent" };
-const FAILING: KubeProxyAnswer = { kind: "failing", families: ["IPv4"] };
+const FAILING: KubeProxyAnswer = { kind: "running", failing: ["IPv4"] };
 const INFO = { isSynced: true, hasQuorum: true, isStopping: false, interfaces: [], macs: [] };
 
 interface Speaker {

@@ -18,11 +18,11 @@ const lastUpdated = "2026-01-01T00:00:00Z";
 const status = { IPv4: { healthy: true }, IPv6: { healthy: false } };
 
 test.each<[number, string, KubeProxyAnswer]>([
-  [200, JSON.stringify({ lastUpdated }), { kind: "running" }],
-  [503, JSON.stringify({ lastUpdated }), { kind: "running" }],
-  [503, JSON.stringify({ lastUpdated, status }), { kind: "failing", families: ["IPv6"] }],
-  [503, "Service Unavailable", { kind: "running" }],
-  [404, "404 page not found", { kind: "running" }],
+  [200, JSON.stringify({ lastUpdated }), { kind: "running", failing: [] }],
+  [503, JSON.stringify({ lastUpdated }), { kind: "running", failing: [] }],
+  [503, JSON.stringify({ lastUpdated, status }), { kind: "running", failing: ["IPv6"] }],
+  [503, "Service Unavailable", { kind: "running", failing: [] }],
+  [404, "404 page not found", { kind: "running", failing: [] }],
 ])("reads the answer %i %s", async (code, body, expected) => {
   const answers = await answersOf(({ url }, response) => {
     response.writeHead(url === "/livez" ? code : 400).end(body);
@@ -47,7 +47,7 @@ test.each([
       const timer = setInterval(() => response.write(" ".repeat(bytes)), 10);
       response.on("close", () => clearInterval(timer));
     }, ms);
-    expect(answer).toEqual({ kind });
+    expect(answer).toEqual({ kind, failing: [] });
   },
   3_000,
 );

@@ -52,7 +52,8 @@ export function createReporters(context: Context): Reporters {
     onStored: (stored) => announced.restoreHistory(stored),
   });
   reports.update({ settings: settingsOf(context.options) });
-  reportKubeProxy(context, reports);
+  const kubeProxy = new KubeProxyReport({ ...options, registry: metrics.registry, reports });
+  context.staleRules.listen((answer) => kubeProxy.onAnswer(answer));
   const leaderStatuses: LeaderStatuses = new LeaderStatuses(node, statuses, clock, {
     onSoleLeader: (key) =>
       serviceEvents.nodeAssigned(key, "layer2", () => leaderStatuses.leads(key)),
@@ -172,13 +173,4 @@ export function registerMetrics(
     counters: () => counters.fetch(),
   });
   return counters;
-}
-
-function reportKubeProxy({ options, staleRules }: Context, reports: SpeakerStatusWriter): void {
-  const kubeProxy = new KubeProxyReport({
-    ...options,
-    registry: options.metrics.registry,
-    report: (status) => reports.update(status),
-  });
-  staleRules.listen((answer) => kubeProxy.onAnswer(answer));
 }

@@ -14,7 +14,7 @@ beforeEach(async () => {
     spec: { clusterIP: "10.96.0.1", ports: [{ port: 443 }] },
   });
   await cluster.clock.advance(5_000);
-  cluster.kubeProxies.set("node1", { kind: "failing", families: ["IPv4"] });
+  cluster.kubeProxies.set("node1", { kind: "running", failing: ["IPv4"] });
 });
 
 afterEach(() => stopCluster(cluster));

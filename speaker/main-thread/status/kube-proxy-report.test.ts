@@ -5,12 +5,12 @@ import { silentLogger } from "../../../lib/runtime/log-fake.ts";
 import type { KubeProxyAnswer } from "../../linux/probes/kube-proxy-probe.ts";
 import { KubeProxyReport } from "./kube-proxy-report.ts";
 
-const IPV4: KubeProxyAnswer = { kind: "failing", families: ["IPv4"] };
-const IPV6: KubeProxyAnswer = { kind: "failing", families: ["IPv6"] };
-const HEALTHY: KubeProxyAnswer = { kind: "running" };
+const IPV4: KubeProxyAnswer = { kind: "running", failing: ["IPv4"] };
+const IPV6: KubeProxyAnswer = { kind: "running", failing: ["IPv6"] };
+const HEALTHY: KubeProxyAnswer = { kind: "running", failing: [] };
 const GONE: KubeProxyAnswer = { kind: "refused" };
 
-/** The reports and the metric after these answers, each of which is followed by 10 s. */
+/** How the report changes with these answers, which are 10 s apart, and the metric 10 s later. */
 async function after(answers: KubeProxyAnswer[], address = "10.96.0.1"): Promise<object> {
   const [clock, registry] = [new FakeClock(), new Registry()];
   const reports: unknown[] = [];
@@ -20,7 +20,11 @@ async function after(answers: KubeProxyAnswer[], address = "10.96.0.1"): Promise
     log: silentLogger,
     registry,
     forwarding: { apiService: { address, port: 443 } },
-    report: ({ kubeProxyFails }) => reports.push(kubeProxyFails),
+    reports: {
+      update({ kubeProxyFails }) {
+        if (kubeProxyFails !== reports.at(-1)) reports.push(kubeProxyFails);
+      },
+    },
   });
   for (const answer of answers) {
     report.onAnswer(answer);
@@ -41,10 +45,10 @@ test.each([
   ["10.96.0.1", IPV4],
   ["fd00:96::1", IPV6],
 ])("two failures in the family of %s are reported", async (address, answer) => {
-  expect(await after([answer, answer], address)).toEqual({ reports: [true], age: "0" });
+  expect(await after([answer, answer], address)).toEqual({ reports: [true], age: "10" });
 });
 
 test.each([HEALTHY, GONE])("the answer $kind ends the report, and it ages", async (answer) => {
   const answers = [IPV4, IPV4, IPV4, answer, answer];
-  expect(await after(answers)).toEqual({ reports: [true, undefined], age: "20" });
+  expect(await after(answers)).toEqual({ reports: [true, undefined], age: "30" });
 });

@@ -8,10 +8,10 @@ import { familyOf } from "../../../lib/net/ip-address.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { describeKubeProxyFailure } from "../../../lib/status/network-faults.ts";
-import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import type { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
 import type { KubeProxyAnswer } from "../../linux/probes/kube-proxy-probe.ts";
 import type { Instant } from "../../state-machine/machine.ts";
+import type { SpeakerStatusWriter } from "./writers/speaker-status.ts";
 
 /**
  * How many answers in a row must name a failure. One isn't enough, because Calico's eBPF mode gives
@@ -26,15 +26,14 @@ export interface KubeProxyReportOptions {
   readonly log: Logger;
   readonly registry: Registry;
   readonly forwarding: Pick<ForwardingWait, "apiService">;
-  readonly report: (status: SpeakerStatus) => void;
+  readonly reports: Pick<SpeakerStatusWriter, "update">;
 }
 
 /** Turns the answers of kube-proxy into a field of the SpeakerStatus, a log line, and a metric. */
 export class KubeProxyReport {
   readonly #options: KubeProxyReportOptions;
   #failuresInARow = 0;
-  /** When the last report ended. */
-  #endedAt: Instant | undefined;
+  #failedAt: Instant | undefined;
 
   constructor(options: KubeProxyReportOptions) {
     this.#options = options;
@@ -46,36 +45,28 @@ export class KubeProxyReport {
       labelNames: ["node"],
       registers: [registry],
       collect: () => {
-        const now = clock.now();
-        const failedAt = this.#fails ? now : this.#endedAt;
-        if (failedAt !== undefined) gauge.set({ node }, (now - failedAt) / 1000);
+        if (this.#failedAt === undefined) return;
+        gauge.set({ node }, (clock.now() - this.#failedAt) / 1000);
       },
     });
   }
 
   onAnswer(answer: KubeProxyAnswer): void {
-    const { node, clock, log, report } = this.#options;
-    const failed = this.#fails;
+    const { node, clock, log, reports } = this.#options;
     this.#failuresInARow = this.#namesFirstFamily(answer) ? this.#failuresInARow + 1 : 0;
-    if (this.#fails === failed) return;
-    report({ kubeProxyFails: this.#fails || undefined });
-    if (failed) {
-      this.#endedAt = clock.now();
-    } else {
-      const { message, nextStep } = describeKubeProxyFailure([node]);
-      log.warn("kubeProxyFails", { msg: `${message} ${nextStep}` });
-    }
-  }
-
-  get #fails(): boolean {
-    return this.#failuresInARow >= ANSWERS_IN_A_ROW;
+    const fails = this.#failuresInARow >= ANSWERS_IN_A_ROW;
+    reports.update({ kubeProxyFails: fails || undefined });
+    if (fails) this.#failedAt = clock.now();
+    if (this.#failuresInARow !== ANSWERS_IN_A_ROW) return;
+    const { message, nextStep } = describeKubeProxyFailure([node]);
+    log.warn("kubeProxyFails", { msg: `${message} ${nextStep}` });
   }
 
   /** kube-proxy also runs for a family that the cluster doesn't use, where an error is harmless. */
   #namesFirstFamily(answer: KubeProxyAnswer): boolean {
     // The Service `kubernetes` is in the cluster's first IP family.
     const { apiService } = this.#options.forwarding;
-    if (answer.kind !== "failing" || apiService === undefined) return false;
-    return answer.families.includes(familyOf(apiService.address));
+    if (answer.kind !== "running" || apiService === undefined) return false;
+    return answer.failing.includes(familyOf(apiService.address));
   }
 }

@@ -206,7 +206,7 @@ const notReady: Scenario = {
       const { fixture, leader } = oneVip(seed, elector);
       if (hasApi) fixture.stopKubeProxy(leader);
       else fixture.cluster.api.disconnect(leader, fixture.cluster.now);
-      fixture.cluster.fault("rows", "kube-proxy fails");
+      fixture.cluster.fault("rows", "kube-proxy stops");
       fixture.cluster.node(leader).hasDataPlane = false;
       fixture.setNotReady(leader);
       fixture.expectServed(READINESS_DELAY_MS + 400);
