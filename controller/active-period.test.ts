@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { KubeError } from "../lib/kube/client.ts";
 import { nodes, speakerStatuses } from "../lib/kube/objects.ts";
 import { silentLogger } from "../lib/runtime/log-fake.ts";
 import { seededRandom } from "../lib/runtime/random-fake.ts";
@@ -76,4 +77,15 @@ test("only the SpeakerStatus of a removed node is deleted, also if it left earli
   client.put(nodes, { metadata: { name: "returns" } });
   await world.settle(10_000);
   expect(names()).toEqual(["returns", "stays"]);
+});
+
+test("a removed node's SpeakerStatus is deleted after a 404 of a starting API server", async () => {
+  const world = new World();
+  const { client } = world;
+  client.put(speakerStatuses, { metadata: { namespace: NAMESPACE, name: "gone" } });
+  const error = new KubeError({ code: 404, reason: "NotFound", message: "no such resource" });
+  client.failNext({ verb: "delete", plural: "speakerstatuses", error });
+  void newPeriod(world).start();
+  await world.settle(10_000);
+  expect(client.peekAll(speakerStatuses)).toEqual([]);
 });

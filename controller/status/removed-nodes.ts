@@ -2,7 +2,6 @@
  * Deletes the SpeakerStatus of each node that has left the cluster. Kubernetes can't do that: the
  * object belongs to the speakers' DaemonSet, and a second owner would only make it last longer.
  */
-import { undefinedIfNotFound } from "../../lib/kube/client.ts";
 import type { KubeDependencies } from "../../lib/kube/dependencies.ts";
 import type { Change, Informer } from "../../lib/kube/informer.ts";
 import {
@@ -58,15 +57,14 @@ export class RemovedNodeCleaner {
    * Deletes the node's SpeakerStatus if the API server confirms that the Node is gone. The cache
    * can lack a new one.
    *
-   * @throws KubeError
+   * @throws KubeError, and the work queue retries. That includes a 404, which a starting API server
+   *   also gives for an object that exists.
    */
   async #clean(name: string): Promise<"done"> {
     const { client, namespace } = this.#options;
     if (!this.#isLeftOver(name)) return "done";
     const { items } = await client.list(nodes, { fieldSelector: `metadata.name=${name}` });
-    if (items.length === 0) {
-      await client.delete(speakerStatuses, { namespace, name }).catch(undefinedIfNotFound);
-    }
+    if (items.length === 0) await client.delete(speakerStatuses, { namespace, name });
     return "done";
   }
 }
