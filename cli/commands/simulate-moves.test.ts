@@ -104,6 +104,15 @@ test("a rename is no move of a missing Service in another namespace", async () =
   ]);
 });
 
+test("another owner's Service in the new namespace hides no move", async () => {
+  const { pools, services } = clusterWith();
+  const other = withMetadata(inShop(stored("canary", "10.0.0.2")), ownedBy("apps"));
+  const spec = { ...other.spec, selector: { app: "web" } };
+  const cluster = { pools, services: [...services, { ...other, spec }] };
+  const verdict = await judge(PRUNE, [...CONFIGURATION, inShop(manifest("web"))], cluster);
+  expect(verdict.slice(0, 2)).toEqual([1, "error web ChangesAddress"]);
+});
+
 test("an object in the new namespace can show the owner", async () => {
   const metadata = { namespace: "shop", name: "cart" };
   const client = new FakeKubeClient();

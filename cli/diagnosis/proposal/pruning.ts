@@ -44,12 +44,15 @@ export function possibleRenames(snapshot: Snapshot, files: SortedManifests): Ren
     .filter((each) => each.spec.type === "LoadBalancer" && !named.has(keyOf(each)))
     .filter((each) => ownersOf(each).length > 0);
   // Staging and production often have the same selector. A rename in one is no move of the other.
-  const replaced = new Set(missing.map(selectionOf));
+  const bySelection = Map.groupBy(missing, selectionOf);
   return missing.flatMap((former) => {
+    const hasSameOwner = (other: Service): boolean =>
+      ownersOf(other).some((owner) => ownersOf(former).includes(owner));
     const successors = (bySelector.get(selectorOf(former)) ?? [])
-      .filter(
-        (each) => selectionOf(each) === selectionOf(former) || !replaced.has(selectionOf(each)),
-      )
+      .filter((each) => {
+        const replaced = bySelection.get(selectionOf(each)) ?? [];
+        return replaced.includes(former) || !replaced.some(hasSameOwner);
+      })
       .map(keyOf);
     return successors.length === 0 ? [] : { former, successors };
   });
