@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
+  bgpStatus,
   endpoints,
   l2Status,
   resource,
@@ -19,6 +20,7 @@ import {
   pool,
   run,
   stored,
+  WITH_BGP,
 } from "../simulate-change-fake.ts";
 
 const NODES = ["node1", "node2", "node3"];
@@ -129,6 +131,11 @@ describe("a BGP session", () => {
       expect(await judge("apply -f file", objects, both)).toEqual(UNKNOWN);
     });
 
+    test("is an assumption if no speaker reports its subnets", async () => {
+      const unreported = { ...both, speakerStatuses: [] };
+      expect(await judge(END, [], unreported)).toEqual([...UNKNOWN, "warning web LosesMode"]);
+    });
+
     test("is none outside of that subnet", async () => {
       const pools = [resource("pool", { addresses: ["10.9.0.0/24"] })];
       const outside = { ...both, pools, services: [stored("web", "10.9.0.1")] };
@@ -199,6 +206,20 @@ describe("a port that the connection test finds closed", () => {
   const TLS_CLOSED = { result: "Connected", ports: [80], closedPorts: [443] };
   const OTHER = [port(80, 8008)];
 
+  function tested(
+    spec: { ports: ServicePort[] },
+    result: object,
+    podNodes = ["node1"],
+  ): Partial<Snapshot> {
+    const leader = l2Status("web", "node1");
+    const status = { ...Object(leader.status), test: { from: "node2", ...result } };
+    return {
+      services: WEB.services.map((each) => ({ ...each, spec: { ...each.spec, ...spec } })),
+      endpointSlices: [{ ...endpoints("web", ...podNodes), ports: spec.ports }],
+      l2Statuses: [{ ...leader, status }],
+    };
+  }
+
   test.each<[string, ServicePort[], object, ServicePort[], unknown[]]>([
     ["a new target port", HTTP, REFUSED, OTHER, [0]],
     ["a new port in its place", HTTP, REFUSED, [port(81, 81)], [0]],
@@ -211,19 +232,46 @@ describe("a port that the connection test finds closed", () => {
       [...HTTP, port(80, 8, "UDP")],
       UNKNOWN,
     ],
+    [
+      "its target for an open port",
+      WITH_TLS,
+      TLS_CLOSED,
+      [port(80, 8443), port(443, 8443)],
+      UNKNOWN,
+    ],
+    ["a new port for the open one", WITH_TLS, TLS_CLOSED, [port(81, 81), port(443, 8443)], UNKNOWN],
+    ["no change", WITH_TLS, TLS_CLOSED, WITH_TLS, [0]],
     ["a timeout", HTTP, { ...REFUSED, result: "Silence" }, OTHER, UNKNOWN],
     ["a partial failure", HTTP, { ...REFUSED, result: "Partial" }, OTHER, UNKNOWN],
     ["a test from another subnet", HTTP, { ...REFUSED, isFromOtherSubnet: true }, OTHER, UNKNOWN],
     ["a refusal at only one address", HTTP, { ...REFUSED, address: "fd00::1" }, OTHER, UNKNOWN],
   ])("%s", async (_, ports, result, next, expected) => {
-    const leader = l2Status("web", "node1");
-    const status = { ...Object(leader.status), test: { from: "node2", ...result } };
-    const cluster = {
-      services: WEB.services.map((each) => ({ ...each, spec: { ...each.spec, ports } })),
-      endpointSlices: [{ ...endpoints("web", "node1"), ports }],
-      l2Statuses: [{ ...leader, status }],
-    };
+    const cluster = tested({ ports }, result);
     const objects = [manifest("web", {}, { ports: next })];
+    expect(await judge("apply -f file", objects, cluster)).toEqual(expected);
+  });
+
+  const ONE_SYN = { ...REFUSED, connections: { attempts: 1, connected: 0, refused: 1 } };
+  const AFFINITY = { sessionAffinity: "ClientIP" };
+  const LOCAL = { externalTrafficPolicy: "Local" };
+  const ROUTED = { ...WITH_BGP, bgpStatuses: [bgpStatus("web", "node2", "router")] };
+
+  test.each<[string, object, object, Partial<Snapshot>, unknown[]]>([
+    ["all of which were tried", {}, REFUSED, {}, [0]],
+    ["with session affinity", AFFINITY, REFUSED, {}, UNKNOWN],
+    ["after only one attempt", {}, ONE_SYN, {}, UNKNOWN],
+    ["of which only the leader's gets traffic", LOCAL, REFUSED, {}, [0]],
+    ["of which one gets its traffic over BGP", LOCAL, REFUSED, ROUTED, UNKNOWN],
+    [
+      "that the nodes may not reach",
+      { loadBalancerSourceRanges: ["9.0.0.0/8"] },
+      REFUSED,
+      {},
+      UNKNOWN,
+    ],
+  ])("two pods, %s", async (_, spec, result, more, expected) => {
+    const cluster = { ...tested({ ...spec, ports: HTTP }, result, NODES.slice(0, 2)), ...more };
+    const objects = [manifest("web", {}, { ...spec, ports: OTHER })];
     expect(await judge("apply -f file", objects, cluster)).toEqual(expected);
   });
 });

@@ -396,7 +396,13 @@ describe("simulate delete", () => {
     [
       "l2advertisements.metallb.io/layer2",
       WITH_BGP,
-      [0, "warning db LosesMode", "warning web LosesMode"],
+      [
+        2,
+        "unknown web Assumption",
+        "unknown db Assumption",
+        "warning db LosesMode",
+        "warning web LosesMode",
+      ],
     ],
     ["svc/web", {}, [0, "note web ReleasesAddress"]],
     [

@@ -7,9 +7,10 @@
 import type { BgpPeer } from "../../../lib/config/bgp/bgp-peer.ts";
 import { configText } from "../../../lib/config/config.ts";
 import type { SpeakerReports } from "../../../lib/diagnosis/cluster/speaker-reports.ts";
+import { provenClosedPortsOf } from "../../../lib/diagnosis/reachability/connection-result.ts";
 import { explainWrongInterface } from "../../../lib/diagnosis/reachability/interfaces.ts";
 import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
-import { type Service, type ServicePort, splitKey } from "../../../lib/kube/objects.ts";
+import { keyOf, type Service, type ServicePort, splitKey } from "../../../lib/kube/objects.ts";
 import { memoize } from "../../../lib/memoize.ts";
 import { familyOf, parseIpAddress, rangeContains } from "../../../lib/net/ip-address.ts";
 import { advertisementsFor } from "../../../lib/placement/service-pool.ts";
@@ -56,9 +57,8 @@ export function assumptionEffects(
     // Hosts in the address's subnet ask for it with ARP or NDP, and never use the router's route.
     const onlyRouted = after.serving
       .of(key)
-      .bgp.filter((each) => isInSubnetOfNodes(each, after.serving))
+      .bgp.filter((each) => mayBeInSubnetOfNodes(each, after.serving))
       .filter((each) => hadNeighbors(each) && !reachesNeighbors(key, each, after.serving));
-    const closed = closedPortsOf(formerKey, before.serving);
     const conditions = [
       ...new Set(ofPaths),
       ...onlyRouted.map(
@@ -66,7 +66,7 @@ export function assumptionEffects(
       ),
       ...(former.spec === object.spec
         ? []
-        : doubtsAboutPods({ former, next: object }, pods, closed)),
+        : doubtsAboutPods({ former, next: object }, pods, before.serving)),
     ];
     if (conditions.length === 0 || is.length === 0 || was().length === 0) return [];
     const message = `Would be served only if ${conditions.join(", and if ")}.`;
@@ -87,24 +87,18 @@ function servedIn(outcomes: Outcomes, key: string): string[] {
   return addresses.filter((each) => !unserved.includes(each));
 }
 
-/**
- * What has to be true of the pods, as clauses.
- *
- * @param closed the TCP ports of `former` that have no traffic to lose
- */
+/** What has to be true of the pods, as clauses. */
 function doubtsAboutPods(
   { former, next }: Readonly<Record<"former" | "next", Service>>,
   pods: KnownPods,
-  closed: readonly number[],
+  now: Outcomes,
 ): string[] {
   if (!pods.knowsPodsOf(next)) {
     const hasMoved = former.metadata.namespace !== next.metadata.namespace;
     return [`ready pods match its ${hasMoved ? "selector in its new namespace" : "new selector"}`];
   }
-  const isOpen = ({ port, protocol = "TCP" }: ServicePort): boolean =>
-    protocol !== "TCP" || !closed.includes(port);
-  const open = new Set(former.spec.ports?.filter(isOpen).map(portText));
-  const unknown = pods.unknownPortsOf(next);
+  const open = new Set(openPortsOf(former, now).map(portText));
+  const unknown = pods.unknownPortsOf(next, (source) => openPortsOf(source, now));
   // A further port takes nothing away, unless it replaces the open ones.
   const replacesAll = open.size > 0 && unknown.length === next.spec.ports?.length;
   const needed = unknown.filter((port) => replacesAll || open.has(portText(port)));
@@ -118,15 +112,16 @@ function portText({ port, protocol = "TCP" }: ServicePort): string {
   return `${port}/${protocol}`;
 }
 
-/**
- * The TCP ports on which no pod listens, according to the connection test. A refusal proves nothing
- * if it can come from a firewall between two subnets, or concerns only one of two addresses.
- */
-function closedPortsOf(key: string, { view }: Outcomes): readonly number[] {
-  const test = view.services.get(key)?.leader?.test;
-  if (test === undefined || test.isFromOtherSubnet) return [];
-  const isRefused = test.result === "Refused" && test.address === undefined;
-  return [...test.closedPorts, ...(isRefused ? test.ports : [])];
+/** The ports of a stored Service that can have traffic: all but those that are proven closed. */
+function openPortsOf(service: Service, { view }: Outcomes): ServicePort[] {
+  const entry = view.services.get(keyOf(service));
+  const closed =
+    entry?.leader === undefined
+      ? []
+      : provenClosedPortsOf({ ...entry, leader: entry.leader }, view.cluster.parts.speakers);
+  return (service.spec.ports ?? []).filter(
+    ({ port, protocol = "TCP" }) => protocol !== "TCP" || !closed.includes(port),
+  );
 }
 
 /** The ways on which traffic reaches the nodes today. */
@@ -207,11 +202,13 @@ const networksOf = memoize(({ byNode }: SpeakerReports) => {
   return [...new Map(all.map((network) => [configText(network), network])).values()];
 });
 
-function isInSubnetOfNodes(address: string, { view }: Outcomes): boolean {
+/** Also true if no speaker reports a subnet, as with MetalLB's CRDs. */
+function mayBeInSubnetOfNodes(address: string, { view }: Outcomes): boolean {
   const ip = parseIpAddress(address);
-  return networksOf(view.cluster.reports)
+  const all = networksOf(view.cluster.reports)
     .flat()
-    .some(({ subnets }) => subnets.some((each) => rangeContains(each, ip)));
+    .flatMap(({ subnets }) => subnets);
+  return all.length === 0 || all.some((each) => rangeContains(each, ip));
 }
 
 /** Whether the hosts in the address's subnet get an answer to ARP or NDP. */

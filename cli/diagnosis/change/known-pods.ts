@@ -42,9 +42,17 @@ export class KnownPods {
     return this.#sourcesFor(service).length > 0;
   }
 
-  /** The ports of the Service whose target port no stored Service uses for the same pods. */
-  unknownPortsOf(service: Service): ServicePort[] {
-    const sources = this.#sourcesFor(service);
+  /**
+   * The ports of the Service whose target port no stored Service uses for the same pods.
+   *
+   * @param openPortsOf the ports of a stored Service that aren't known to be closed. Only they
+   *   count
+   */
+  unknownPortsOf(service: Service, openPortsOf: (stored: Service) => ServicePort[]): ServicePort[] {
+    const sources = this.#sourcesFor(service).map((each) => ({
+      ...each,
+      spec: { ...each.spec, ports: openPortsOf(each) },
+    }));
     return (service.spec.ports ?? []).filter((port) =>
       sources.every((source) => this.#portFor(port, source) === undefined),
     );
