@@ -356,6 +356,25 @@ test.each(["down", "away"] as const)(
   },
 );
 
+test("a success is written again after a 404 of a starting API server", async () => {
+  const fixture = withOnePod("open");
+  const error = new KubeError({ code: 404, reason: "NotFound", message: "no such resource" });
+  fixture.client.failNext({ verb: "patch", error });
+  await fixture.pass(5_000);
+  expect([fixture.result, fixture.syns.length]).toEqual(["Connected", 1]);
+});
+
+test("a result isn't written again after its status was deleted", async () => {
+  const fixture = withOnePod("open");
+  const error = new KubeError({ code: 404, reason: "NotFound", message: "no such object" });
+  fixture.client.failNext({ verb: "patch", error, times: Infinity });
+  await fixture.pass(5_000);
+  await fixture.withdraw();
+  const { patches } = fixture;
+  await fixture.pass(60_000);
+  expect(fixture.patches).toBe(patches);
+});
+
 test("a result that the API server refuses is written less and less often", async () => {
   const fixture = new TesterFixture();
   const error = new KubeError({ code: 403, reason: "Forbidden", message: "broken house rule" });

@@ -99,6 +99,16 @@ describe("LeaderStatuses", () => {
     expect(writes() - before).toBe(1);
   });
 
+  test("deletes an object again after a 404 of a starting API server", async () => {
+    const speaker = start("node1", SERVICE);
+    await clock.advance(5_000);
+    const error = new KubeError({ code: 404, reason: "NotFound", message: "no such resource" });
+    api.failNext({ verb: "delete", error, times: 2 });
+    speaker.lose(SERVICE);
+    await clock.advance(10_000);
+    expect(statuses()).toEqual([]);
+  });
+
   test("creates an object again whose deletion its informer hasn't seen", async () => {
     const speaker = start("node1", SERVICE);
     await clock.advance(5_000);
