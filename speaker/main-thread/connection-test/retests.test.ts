@@ -73,6 +73,19 @@ test("a new tester doesn't write a success again", async () => {
   expect(fixture.patches).toBe(1);
 });
 
+test.each([
+  ["has died", stopTester],
+  ["has lost its rank", (fixture: TesterFixture) => fixture.putInSubnet("node1", "node2")],
+])("a leader that goes down is tested, although the result's writer %s", async (_, change) => {
+  const fixture = await tested("open");
+  change(fixture);
+  await fixture.pass(130_000);
+  fixture.setLeaderState("down", "alive");
+  fixture.ports = undefined;
+  await fixture.pass(70_000);
+  expect(fixture.result).toBe("NoHost");
+});
+
 test("the failure of a dead node's pod is no result, even just after the return", async () => {
   const fixture = await tested("open");
   fixture.podNodes = ["node1", "node2"];
