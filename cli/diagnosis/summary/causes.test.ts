@@ -141,4 +141,6 @@ test("a test through the interfaces of a former advertisement is no problem", ()
   expect(stateWith({ interfaces: ["pods"] })).toBe("unreachable");
   expect(stateWith({ interfaces: ["eth0"] })).toBe("untested");
   expect(stateWith({})).toBe("untested");
+  // The speaker keeps the last valid version, so no new test follows.
+  expect(stateWith({ interfaces: ["pods"], nodeSelectors: "all" })).toBe("unreachable");
 });

@@ -76,6 +76,9 @@ export function hasFormerInterfaces(
   { info, leader: { node, interfaces } }: ServiceWithLeader,
   cluster: ClusterInfo,
 ): boolean {
+  // The leader can go by the last valid version of a resource, which the cluster no longer has.
+  const kinds = cluster.parts.errors.map(({ kind }) => kind);
+  if (kinds.includes("L2Advertisement") || kinds.includes("IPAddressPool")) return false;
   const allowed = limitingAdvertisements(node, info, cluster).flatMap((each) => each.interfaces);
   return interfaces.some((name) => !allowed.includes(name));
 }
