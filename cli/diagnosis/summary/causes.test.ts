@@ -4,11 +4,13 @@ import {
   endpoints,
   l2Status,
   node,
+  reportsDown,
   resource,
   service,
   session,
   snapshotWith,
   speakerStatus,
+  unreadyEndpoints,
 } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import type { EndpointSlice } from "../../../lib/kube/objects.ts";
@@ -143,4 +145,18 @@ test("a test through the interfaces of a former advertisement is no problem", ()
   expect(stateWith({})).toBe("untested");
   // The speaker keeps the last valid version, so no new test follows.
   expect(stateWith({ interfaces: ["pods"], nodeSelectors: "all" })).toBe("unreachable");
+});
+
+test("a node that is down explains a Service whose other pod isn't ready", () => {
+  const unready = unreadyEndpoints("web", "node1").endpoints ?? [];
+  const slice = endpoints("web", "node3");
+  const view = viewOf(
+    snapshotWith({
+      endpointSlices: [{ ...slice, endpoints: [...(slice.endpoints ?? []), ...unready] }],
+      speakerStatuses: [reportsDown("node1", "node3"), reportsDown("node2", "node3")],
+    }),
+  );
+  expect(findingsOf(reportOf(view).problems, view)).toMatchObject([
+    { reason: "NodeDown", related: [{ reason: "NoReadyEndpoint" }] },
+  ]);
 });

@@ -83,6 +83,8 @@ function causeFinder(
     if (reason === "NotAnnouncedYet") {
       return (statuses.get(`${namespace}/${name}`) ?? []).map(({ node }) => node);
     }
+    const used = [...(view.services.get(`${namespace}/${name}`)?.serving.nodes.keys() ?? [])];
+    if (reason === "NoReadyEndpoint" && used.length > 0) return used;
     const own = kind === "Service" ? (slices.get(`${namespace}/${name}`) ?? []) : [];
     return own.flatMap(({ endpoints }) => endpoints ?? []).map(({ nodeName }) => nodeName);
   };

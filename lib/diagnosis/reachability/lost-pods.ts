@@ -49,14 +49,18 @@ export function describeLostPods({ nodes, lost, ready }: LostPods): string {
  * The text stays the same when the pods are marked as not ready, so that takes no second write.
  */
 export function explainAllPodsLost(
-  { readyEndpoints, endpointNodes }: ServiceState,
+  { readyEndpoints, serving, endpointNodes }: ServiceState,
   down: Pick<ReadonlySet<string>, "has">,
 ): Unreachable | undefined {
-  const used = readyEndpoints.length > 0 ? readyEndpoints : endpointNodes;
+  // Without a ready pod, connections go to the terminating pods that still serve.
+  const terminating = [...serving.nodes.keys()];
+  const used = [readyEndpoints, terminating].find(({ length }) => length > 0) ?? endpointNodes;
   const lost = used.filter((node) => node !== undefined).filter((node) => down.has(node));
   if (lost.length === 0 || lost.length < used.length) return undefined;
   const nodes = listOf([...new Set(lost)].toSorted());
-  const message = `The Service has pods only on nodes that are down: ${nodes}.`;
+  const hasOthers = endpointNodes.some((node) => node === undefined || !down.has(node));
+  const pods = hasOthers ? "usable pods" : "pods";
+  const message = `The Service has ${pods} only on nodes that are down: ${nodes}.`;
   const fault = unreachable("NoReadyEndpoint", message, "Start those nodes, or move the pods.");
   return { ...fault, hasLostAllPods: true };
 }
