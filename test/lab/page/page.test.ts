@@ -138,7 +138,7 @@ describe.skipIf(reason !== undefined)(
         /1 error found\.\s+node3 is down: .* Check the power/,
       );
       expect(await page.evaluate("document.title")).toBe("(1) production - Herald");
-      expect(await page.problems()).toMatch(/Node node3[^]*Also explains: None of the Service's/);
+      expect(await page.problems()).toMatch(/Node node3[^]*Also explains: .* are down: node3\./);
 
       await page.click('[data-service="default/postgres"]');
       await soon(() => page.text(".details .problem-note")).toMatch(/^Error: node3 is down/);
