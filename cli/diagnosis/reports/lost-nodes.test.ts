@@ -37,6 +37,18 @@ test.each([
   expect(explainCluster(snapshot).services[0]?.state).toBe(state);
 });
 
+test.each([
+  [["node1", "node2"], "untested"],
+  [["node1"], "reachable"],
+])("just after node2 has returned, a Service with pods on %j is %s", (homes, state) => {
+  const snapshot = snapshotWith({
+    l2Statuses: [l2Status("web", "node1")],
+    endpointSlices: [endpoints("web", ...homes)],
+    speakerStatuses: [speakerStatus("node1", { startingNodes: ["node2"] })],
+  });
+  expect(explainCluster(snapshot).services[0]?.state).toBe(state);
+});
+
 test("the BGPSessionState that a starting speaker has only created is no session", () => {
   const { sessions, problems } = explainCluster(snapshotWith({ bgpSessions: [resource("a", {})] }));
   expect([sessions, problems]).toEqual([[], []]);

@@ -161,10 +161,14 @@ function withDownNodes(before: State, entry: ServiceEntry, view: ClusterView): S
 
 /** Takes back a passed test if it can be older than the loss of a node that has pods. */
 function withUnheardNodes(before: State, entry: ServiceEntry, { cluster }: ClusterView): State {
-  const doubted = lostPodsOf(entry, cluster.parts.unheardNodes);
+  const unheard = lostPodsOf(entry, cluster.parts.unheardNodes);
+  const doubted = unheard ?? lostPodsOf(entry, cluster.parts.startingNodes);
   if (doubted === undefined || before.state !== "reachable") return before;
+  const nodes = listOf(doubted.nodes);
   const { why, message } = untested(
-    `the speakers get no answer from ${listOf(doubted.nodes)}, where the Service has pods`,
+    unheard === undefined
+      ? `its pods on ${nodes} may still be starting`
+      : `the speakers get no answer from ${nodes}, where the Service has pods`,
   );
   return { state: "untested", summary: message, whyNotTested: why };
 }

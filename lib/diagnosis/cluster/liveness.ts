@@ -10,6 +10,7 @@ import {
   unreachableNodesOf,
 } from "../../status/down-nodes.ts";
 import type { SpeakerSummary } from "../../status/herald-pods.ts";
+import { speakerStatusOf } from "../../status/speaker-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /** The state of the nodes. All reports and conditions go by it, but the marking of pods doesn't. */
@@ -27,6 +28,8 @@ export interface Liveness {
    * blackout, and nothing shows that they are up.
    */
   readonly unheardNodes: ReadonlySet<string>;
+  /** The nodes that were down until just now. Their pods can count as ready before they run. */
+  readonly startingNodes: ReadonlySet<string>;
 }
 
 /** @param speakers the speakers as Kubernetes sees them */
@@ -53,12 +56,16 @@ export function livenessOf(
   const downNodes = new Map(voted.filter(([node]) => names.has(node)));
   const ofUnheard = reports.map((each) => ({ ...each, indicatesFailure: isUnheard(each) }));
   const unreachable = unreachableNodesOf(reports, speakers.ready);
+  const starting = objects.speakerStatuses
+    .filter(({ metadata }) => voters.has(metadata.name) && !downNodes.has(metadata.name))
+    .flatMap((object) => speakerStatusOf(object).startingNodes ?? []);
   return {
     speakers: { ...speakers, ready: speakers.ready.difference(downNodes) },
     notReady: notReady.union(downNodes),
     downNodes,
     unreachableNodes: [...names.intersection(unreachable).difference(notReady)].toSorted(),
     unheardNodes: names.intersection(downNodesOf(ofUnheard, voters)).difference(downNodes),
+    startingNodes: new Set(starting),
   };
 }
 

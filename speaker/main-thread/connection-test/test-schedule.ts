@@ -18,10 +18,11 @@
  */
 import type { Timer } from "../../../lib/runtime/clock.ts";
 import { Deadlines } from "../../state-machine/deadlines.ts";
+import { PODS_START_MS } from "../status/writers/down-nodes.ts";
 import { Cooldown } from "./cooldown.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import { isFailure, portsToTest } from "./service-outcome.ts";
-import { PODS_START_MS, type TesterView } from "./tester-view.ts";
+import type { TesterView } from "./tester-view.ts";
 
 /** The time from the appearance of a leader's status without a result until the first test. */
 const NEW_LEADER_DELAY_MS = 1_000;

@@ -12,18 +12,10 @@ import type { MemberInfo } from "../../election/messages/message.ts";
 import { RESTART_TIMEOUT_MS } from "../../election/timing.ts";
 import { describeInterfaces, interfacesAs, isInSubnet } from "../../election/vip/interfaces.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { LOST_PODS_MS, PODS_START_MS } from "../status/writers/down-nodes.ts";
 import { serviceOf } from "../status/writers/leader-statuses.ts";
 import type { ConnectionTesterOptions } from "./options.ts";
 import type { TestStatus } from "./service-outcome.ts";
-
-/**
- * For how long a node that is down explains why its pods fail (milliseconds). Kubernetes stops
- * using them after 50 seconds. If it doesn't, the node is only unreachable, and the failure is
- * news.
- */
-const LOST_PODS_MS = 60_000;
-/** The time that the pods of a node get to start, after its speaker is back (milliseconds). */
-export const PODS_START_MS = 5_000;
 
 /**
  * A ServiceL2Status: its metadata, and the fields of its `status`. Those are all optional, because

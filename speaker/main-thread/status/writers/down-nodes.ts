@@ -1,6 +1,6 @@
 /**
  * Publishes the nodes that the failure detector has declared down, as `downNodes` of this node's
- * SpeakerStatus.
+ * SpeakerStatus, and those that have just returned, as `startingNodes`.
  */
 import type { Clock, Timer } from "../../../../lib/runtime/clock.ts";
 import {
@@ -17,6 +17,13 @@ import type { SpeakerStatusWriter } from "./speaker-status.ts";
  * longer.
  */
 const UNCONFIRMED_AFTER_MS = 120_000;
+/** The time that the pods of a node get to start, after its speaker is back (milliseconds). */
+export const PODS_START_MS = 5_000;
+/**
+ * For how long the loss of a node explains why its pods fail (milliseconds). Kubernetes stops using
+ * them after 50 seconds. If it doesn't, the node is only unreachable, and the failure is news.
+ */
+export const LOST_PODS_MS = 60_000;
 
 /** Adds a node to `downNodes` when it's declared down, and removes it when it answers again. */
 export class DownNodeReporter {
@@ -25,6 +32,8 @@ export class DownNodeReporter {
   readonly #down = new Map<string, DownNode>();
   /** By node that was declared down during an isolation: the timer that lists it. */
   readonly #waiting = new Map<string, Timer>();
+  /** By node that was listed as down, and answers again: the timer that ends its start. */
+  readonly #starting = new Map<string, Timer>();
 
   constructor(
     clock: Clock,
@@ -37,13 +46,15 @@ export class DownNodeReporter {
   }
 
   stop(): void {
-    for (const timer of this.#waiting.values()) timer.cancel();
+    for (const timer of [...this.#waiting.values(), ...this.#starting.values()]) timer.cancel();
   }
 
   onThreadMessage(message: FromPacketThread): void {
     if (message.kind === "member" && message.state !== "down") {
       this.#endWait(message.node);
-      if (this.#down.delete(message.node)) this.#publish();
+      if (this.#down.delete(message.node) || this.#starting.has(message.node)) {
+        this.#setStarting(message.node, message.state === "alive" ? PODS_START_MS : LOST_PODS_MS);
+      }
     }
     if (message.kind !== "nodeDown" && message.kind !== "nodeMayBeDown") return;
     // Only the speakers that probe a node regularly (its observers) report that it's down.
@@ -62,6 +73,15 @@ export class DownNodeReporter {
   #add(entry: DownNode): void {
     this.#endWait(entry.node);
     this.#down.set(entry.node, entry);
+    this.#setStarting(entry.node, undefined);
+  }
+
+  /** Lists the node as starting for this time, or no longer, and publishes both lists. */
+  #setStarting(node: string, ms: number | undefined): void {
+    const end = (): void => this.#setStarting(node, undefined);
+    this.#starting.get(node)?.cancel();
+    if (ms === undefined) this.#starting.delete(node);
+    else this.#starting.set(node, this.#clock.after(ms, end));
     this.#publish();
   }
 
@@ -71,6 +91,9 @@ export class DownNodeReporter {
   }
 
   #publish(): void {
-    this.#writer.update({ downNodes: [...this.#down.values()].slice(-MAX_DOWN_NODES) });
+    this.#writer.update({
+      downNodes: [...this.#down.values()].slice(-MAX_DOWN_NODES),
+      startingNodes: [...this.#starting.keys()].slice(-MAX_DOWN_NODES),
+    });
   }
 }
