@@ -107,7 +107,7 @@ test("a statement may appear if it was true in the last 10 seconds", () => {
 
 test.each<[Change, number]>([
   [{ writeMs: 200 }, 30],
-  [{ load: 4 }, 30],
+  [{ load: 8 }, 30],
   [{ writeMs: 10_000 }, 60],
 ])("with %j, the map has about %i seconds", (slowness, seconds) => {
   expect(faultsOf([[seconds - 3, { ...MAP_LAGS, ...slowness }]])).toEqual([]);

@@ -11,7 +11,7 @@ const APPEARS = { lagSeconds: 10, forSeconds: 2 } as const;
  * What an idle machine achieves at least. If a write takes twice as long, or twice as many threads
  * compete for a core, a second counts half.
  */
-const IDLE = { writeMs: 100, load: 2 } as const;
+const IDLE = { writeMs: 100, load: 4 } as const;
 /** A second counts at least this much, so that Herald can't excuse itself with its own load. */
 const LEAST_WEIGHT = 0.25;
 /** The most time that one round counts for. With more, the checker itself was paused. */
