@@ -53,3 +53,13 @@ test("a node at another site casts no doubt on the others", () => {
   const { unheardNodes } = livenessWith([...local, neverHeard("node3", "node1", "node2")]);
   expect([...unheardNodes]).toEqual(["node3"]);
 });
+
+test.each([
+  [50, ["node3"]],
+  [70, []],
+])("%i seconds after the speakers' start, the nodes that may be down are %j", (seconds, nodes) => {
+  const at = new Date(Date.parse(NOW) + seconds * 1000).toISOString();
+  const speakerStatuses = [neverHeard("node1", "node3"), neverHeard("node2", "node3")];
+  const { parts } = parseCluster(snapshotWith({ at, speakerStatuses }), {});
+  expect([[...parts.unheardNodes], parts.unreachableNodes]).toEqual([nodes, ["node3"]]);
+});

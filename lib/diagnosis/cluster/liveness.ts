@@ -13,6 +13,13 @@ import type { SpeakerSummary } from "../../status/herald-pods.ts";
 import { speakerStatusOf } from "../../status/speaker-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
+/**
+ * For how long a node that no speaker has heard may be down unnoticed (milliseconds). By then,
+ * Kubernetes no longer uses the pods of one that is down, and the speakers test those of one that
+ * is only unreachable.
+ */
+const UNHEARD_MS = 60_000;
+
 /** The state of the nodes. All reports and conditions go by it, but the marking of pods doesn't. */
 export interface Liveness {
   /** The speakers. Those on a node that is down don't count as ready. */
@@ -24,8 +31,8 @@ export interface Liveness {
   /** Ready nodes that don't answer the speakers, although nothing shows that they are down. */
   readonly unreachableNodes: readonly string[];
   /**
-   * The nodes that may be down: the speakers haven't heard them since they started, as after a
-   * blackout, and nothing shows that they are up.
+   * The nodes that may be down: the speakers have just started, as after a blackout, haven't heard
+   * them, and nothing shows that they are up.
    */
   readonly unheardNodes: ReadonlySet<string>;
   /** The nodes that were down until just now. Their pods can count as ready before they run. */
@@ -34,7 +41,7 @@ export interface Liveness {
 
 /** @param speakers the speakers as Kubernetes sees them */
 export function livenessOf(
-  objects: Pick<Snapshot, "nodes" | "speakerStatuses" | "configurationStates" | "unplugged">,
+  objects: Pick<Snapshot, "at" | "nodes" | "speakerStatuses" | "configurationStates" | "unplugged">,
   speakers: SpeakerSummary,
 ): Liveness {
   const refuted = reportsWithLiveKubeletOf(objects.configurationStates);
@@ -54,7 +61,12 @@ export function livenessOf(
   const voters = speakers.ready.difference(unplugged);
   const voted = [...unplugged, ...downNodesOf(reports, voters)];
   const downNodes = new Map(voted.filter(([node]) => names.has(node)));
-  const ofUnheard = reports.map((each) => ({ ...each, indicatesFailure: isUnheard(each) }));
+  const isRecent = ({ since }: Report): boolean =>
+    Math.abs(Date.parse(objects.at) - Date.parse(since)) < UNHEARD_MS;
+  const ofUnheard = reports.map((each) => ({
+    ...each,
+    indicatesFailure: isUnheard(each) && isRecent(each),
+  }));
   const unreachable = unreachableNodesOf(reports, speakers.ready);
   const starting = objects.speakerStatuses
     .filter(({ metadata }) => voters.has(metadata.name) && !downNodes.has(metadata.name))
