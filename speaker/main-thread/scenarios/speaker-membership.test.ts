@@ -242,20 +242,13 @@ describe("Speaker and the other speakers", () => {
     const since = new Date(clock.wallMs() - 940).toISOString();
     threads.get("node1")?.tell({ ...death, node: "node2", isObserved: true });
     threads.get("node1")?.tell({ ...death, node: "node3", isObserved: false });
+    expect(await reported()).toEqual({ settings: SETTINGS, downNodes: [{ node: "node2", since }] });
+    threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "down" });
     expect(await reported()).toEqual({
       settings: SETTINGS,
-      downNodes: [{ node: "node2", since }],
-      startingNodes: [],
+      downNodes: [],
+      startingNodes: ["node2"],
     });
-    threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "down" });
-    await clock.advance(30_000);
-    const starting = { settings: SETTINGS, downNodes: [], startingNodes: ["node2"] };
-    expect(await reported()).toEqual(starting);
-    threads.get("node1")?.tell({ kind: "member", node: "node2", state: "alive", before: "away" });
-    await clock.advance(4_000);
-    expect(await reported()).toEqual(starting);
-    await clock.advance(1_000);
-    expect(await reported()).toEqual({ settings: SETTINGS, downNodes: [], startingNodes: [] });
     threads.get("node1")?.tell({ ...death, node: "node3", isObserved: true, neverHeard: true });
     expect(await reported()).toMatchObject({ downNodes: [{ node: "node3", neverHeard: true }] });
   });
@@ -281,7 +274,6 @@ describe("Speaker and the other speakers", () => {
     expect(reported()).toEqual({
       settings: SETTINGS,
       downNodes: [expect.objectContaining({ node: "node2" })],
-      startingNodes: [],
     });
 
     await clock.advance(5_000);

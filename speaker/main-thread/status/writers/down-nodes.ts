@@ -91,9 +91,11 @@ export class DownNodeReporter {
   }
 
   #publish(): void {
+    const starting = [...this.#starting.keys()].slice(-MAX_DOWN_NODES);
     this.#writer.update({
       downNodes: [...this.#down.values()].slice(-MAX_DOWN_NODES),
-      startingNodes: [...this.#starting.keys()].slice(-MAX_DOWN_NODES),
+      // A CRD without this field would refuse the whole write, and with it the report of a death.
+      startingNodes: starting.length > 0 ? starting : undefined,
     });
   }
 }
