@@ -64,6 +64,7 @@ test.each<[string, number, Change]>([
     // Only the client's ARP cache makes the connections work.
     { wire: { nodes: [] }, shown: { state: "unreachable" } },
   ],
+  ["its condition awaits its test", 75, { condition: { status: "Unknown" } }],
   ["it awaits its test", 75, { shown: { state: "untested" } }],
   ["the map says that it's up, but it has no power", 15, { world: { off: ["node2"] } }],
 ])("%s: for %i seconds, and no longer", (fault, seconds, change) => {
@@ -92,6 +93,12 @@ test.each<[string, Change]>([
 ])("%s: without a cause, for two seconds, and no longer", (fault, change) => {
   expect(faultsOf([[3, change]])).toEqual([]);
   expect(faultsOf([[4, change]])).toEqual([`${fault}: appears`]);
+});
+
+test("another reason doesn't restart the time of an untrue statement", () => {
+  const failing = (problem: string): Change => ({ shown: { state: "unreachable", problem } });
+  const phases = Array.from({ length: 6 }, (_, index): Phase => [3, failing(`Reason${index}`)]);
+  expect(faultsOf(phases)).toEqual(["the map says that it fails, but connections work: stays"]);
 });
 
 test("a statement may appear if it was true in the last 10 seconds", () => {

@@ -64,6 +64,8 @@ interface Span {
   readonly claim: string;
   readonly at: number;
   end: number;
+  /** Since which round the statement has been untrue, with this claim or with others. */
+  readonly since: number;
 }
 
 function untrueSpansOf({ claimIn, isUntrue }: Statement, rounds: readonly Round[]): Span[] {
@@ -72,22 +74,23 @@ function untrueSpansOf({ claimIn, isUntrue }: Statement, rounds: readonly Round[
     const claim = claimIn(round, at);
     if (typeof claim !== "string" || !isUntrue(at, claim)) continue;
     const last = spans.at(-1);
+    const since = last?.end === at ? last.since : at;
     if (last?.end === at && last.claim === claim) last.end += 1;
-    else spans.push({ claim, at, end: at + 1 });
+    else spans.push({ claim, at, end: at + 1, since });
   }
   return spans;
 }
 
 function judgeSpan(
-  { claim, at, end }: Span,
+  { claim, at, end, since }: Span,
   { fault, subject, limit, claimIn, isUntrue }: Statement,
   { rounds, times }: { readonly rounds: readonly Round[]; readonly times: readonly number[] },
 ): FalseStatement | undefined {
   const between = (first: number, last: number): number => (times[last] ?? 0) - (times[first] ?? 0);
-  const found = { fault, subject, claim, at, seconds: between(at, end) };
+  const found = { fault, subject, claim, at: since, seconds: between(since, end) };
   const hiddenSeconds = rounds
-    .slice(at, end)
-    .map(({ world }, index) => (world.isHidden ? between(at + index, at + index + 1) : 0))
+    .slice(since, end)
+    .map(({ world }, index) => (world.isHidden ? between(since + index, since + index + 1) : 0))
     .reduce((sum, each) => sum + each, 0);
   if (found.seconds - hiddenSeconds > STAYS_SECONDS[limit]) return { ...found, how: "stays" };
 

@@ -133,13 +133,22 @@ function aboutTest(service: WatchedService, truth: Truth, recording: Recording):
       return node !== undefined && isSame && !world.hasMistake && (isClosed || truth.works(each));
     });
   const reasonAt = (at: number): string | undefined => rounds[at]?.conditions[key]?.reason;
+  // A test needs a second node.
+  const isTestable = (at: number): boolean =>
+    nodes.length - (rounds[at]?.world.off.length ?? 0) > 1;
   return [
+    {
+      fault: "its condition awaits its test",
+      limit: "doubt",
+      claimIn: ({ conditions }, at) =>
+        (reasonAt(at) === "Announced" || conditions[key]?.status === "Unknown") && "not tested",
+      isUntrue: isTestable,
+    },
     {
       fault: "it awaits its test",
       limit: "doubt",
       claimIn: ({ map }) => DOUBTFUL.includes(map.services[key]?.state) && "not tested",
-      // A test needs a second node.
-      isUntrue: (at) => nodes.length - (rounds[at]?.world.off.length ?? 0) > 1,
+      isUntrue: isTestable,
     },
     {
       fault: "the condition loses its result, although the VIP stayed and nothing changed",
