@@ -48,6 +48,19 @@ test("is False if all pods are on a node that is down, with one write", async ()
   expect([fixture.patches, fixture.events.length]).toEqual([2, 1]);
 });
 
+test("isn't Reachable for a while if no speaker has heard the node of all pods", async () => {
+  const fixture = await reachable("node2", "node1");
+  const since = new Date(fixture.clock.wallMs()).toISOString();
+  const downNodes = [{ node: "node1", since, neverHeard: true }];
+  for (const name of REPORTERS) {
+    fixture.client.put(speakerStatuses, speakerStatus(name, { downNodes }));
+  }
+  await fixture.pass(12_000);
+  expect(fixture.condition).toMatch(/^True Announced: .* no answer from the nodes of its pods/);
+  await fixture.pass(90_000);
+  expect(fixture.condition).toMatch(/^True Reachable/);
+});
+
 test("isn't written if the node is back within seconds", async () => {
   const fixture = await reachable("node2", "node1");
   loseNode1(fixture);
