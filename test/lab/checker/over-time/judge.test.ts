@@ -127,6 +127,18 @@ test("the limit starts when a hidden fault can be noticed", () => {
   expect(faultsOf([hidden, [16, MAP_LAGS]])).toHaveLength(1);
 });
 
+test("a node that is split off may be taken for dead", () => {
+  const world = { silent: ["node2"], isHidden: true };
+  const failing: Change = { world, shown: { state: "unreachable" } };
+  const after = (change: Change): string[] =>
+    faultsOf([
+      [6, { world }],
+      [5, change],
+    ]);
+  expect(after({ ...failing, map: { downNodes: ["node2"] } })).toEqual([]);
+  expect(after(failing)).toHaveLength(1);
+});
+
 test("a result may go only with a move or a mistake", () => {
   const untested = { condition: { reason: "Announced" } };
   expect(faultsOf([[1, untested]])).toEqual([expect.stringMatching(/loses its result/)]);

@@ -98,6 +98,9 @@ function judgeSpan(
   const isNew = before !== undefined && claimIn(before, at - 1) !== claim;
   // Only the time between its first and its last round is proven.
   if (limit === "doubt" || !isNew || between(at, end - 1) <= APPEARS.forSeconds) return undefined;
+  // A node that is split off looks dead, until the controller sees its kubelet renew its Lease.
+  const { isHidden = false, silent = [] } = rounds[at]?.world ?? {};
+  if (isHidden && silent.some((node) => rounds[at]?.map.downNodes.includes(node))) return undefined;
   for (let earlier = at; earlier > 0 && between(earlier, at) <= APPEARS.lagSeconds; earlier -= 1) {
     const isMissed = at - earlier <= ROUNDS_AFTER_EVENT && hasNodeStopped(rounds, earlier);
     if (isMissed || !isUntrue(earlier, claim)) return undefined;
