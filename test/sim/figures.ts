@@ -1,7 +1,6 @@
 /**
  * Measures the cost of the messages, the time until a dead node is noticed, and the number of wrong
- * takeovers. The results are in docs/contributing/leadership-simulation.md. The same seeds give the
- * same numbers, except for CPU time and memory.
+ * takeovers. The same seeds give the same numbers, except for CPU time and memory.
  */
 
 import { strict as assert } from "node:assert";

@@ -11,8 +11,8 @@
  *   sample of N such cases. `--case TEXT` repeats one case.
  * - `--rules [--only TEXT]`: switches each rule of the election off. Its scenario must fail.
  * - `--mutants`: runs elections with a deliberate defect. A checker must detect each one.
- * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of
- *   docs/contributing/leadership-simulation.md.
+ * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the cost of the
+ *   messages, and how soon and how often a node counts as dead.
  * - `--timelines`: prints the runs behind the diagrams of docs/contributing/leadership.md.
  *
  * `--verbose` prints more, `--elector NAME` runs another implementation of the election, and
