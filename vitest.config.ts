@@ -7,7 +7,7 @@ import { PATIENCE_MS } from "./test/patience.ts";
  * matches all files. So every test file belongs to exactly one command:
  *
  * - `make test` runs `lab-main` and `unit`.
- * - `make test-e2e` runs `situations`, `lab`, `readme`, `kind`, `rights`, and `slow`.
+ * - `make test-e2e` runs `situations`, `reports`, `lab`, `readme`, `kind`, `rights`, and `slow`.
  */
 const FILES = {
   /** Assignment, ARP, NDP, failover, and BGP with real packets. */
@@ -19,6 +19,8 @@ const FILES = {
   ],
   /** The longest lab file. It mostly waits, so it runs beside the workers of `lab`. */
   situations: ["test/lab/situations/situations.test.ts"],
+  /** It runs alone, because it keeps two cores busy, and judges by seconds. */
+  reports: ["test/lab/reports/reports-over-time.test.ts"],
   /** Kubernetes in network namespaces. The other files in test/lab/ are unit tests. */
   lab: ["test/lab/!(checker)/**/*.test.ts", "test/lab/lab.test.ts"],
   /** It creates a kind cluster of its own, so it must not run beside the shared one. */
@@ -107,6 +109,7 @@ const config = defineConfig({
       { test: { ...filesOf("slow"), ...WITHOUT_CLUSTER } },
       { test: { ...filesOf("lab-main"), ...ON_LAB } },
       { test: { ...filesOf("situations"), ...ON_LAB } },
+      { test: { ...filesOf("reports"), ...ON_LAB } },
       { test: { ...filesOf("lab"), ...ON_LAB } },
       { test: { ...filesOf("readme"), ...ON_CLUSTER } },
       { test: { ...filesOf("kind"), ...ON_KIND } },

@@ -58,6 +58,7 @@ const TESTS = {
   "test/kind/new.test.ts": PASSES,
   "test/kind/readme.test.ts": PASSES,
   "test/lab/new/new.test.ts": PASSES,
+  "test/lab/reports/reports-over-time.test.ts": PASSES,
   "test/lab/situations/situations.test.ts": PASSES,
   "test/lab/walkthrough/walkthrough.test.ts": PASSES,
   "test/rights-of-run.test.ts": PASSES,
@@ -124,7 +125,7 @@ test("both commands together run each file once, and name retries and allowed sk
   expect(status, summary).toBe(0);
   expect(stdout).not.toContain("chatter");
   expect(readFileSync(join(checkout, "test-results/main/unit.log"), "utf8")).toContain("chatter");
-  expect(summary).toMatch(/\n7 passed, 0 failed\n$/);
+  expect(summary).toMatch(/\n8 passed, 0 failed\n$/);
   const ran = readFileSync(join(checkout, "ran"), "utf8").trim().split("\n");
   expect(ran.toSorted()).toEqual(Object.keys(TESTS));
   expect(summary).toContain("needed a retry: test/image/image.test.ts > fails once: stream error");
@@ -142,7 +143,7 @@ test("a unit test isn't retried, and its failure fails CI although make test-e2e
   });
   expect(stdout).toMatch(/Error: the first try\n.*new\.test\.ts:\d+/);
   expect(stdout).toContain("too wide");
-  expect(summary).toMatch(/\n7 passed, 2 failed\n$/);
+  expect(summary).toMatch(/\n8 passed, 2 failed\n$/);
   expect(status).not.toBe(0);
   expect(summary).toContain("FAILED: new-directory/new.test.ts > fails once: the first try");
   expect(summary).toMatch(/^main tests: FAILED/m);
@@ -155,7 +156,7 @@ test("CI fails if only npm start does", () => {
   });
   expect(status).not.toBe(0);
   expect(summary).toContain("npm start && npm run check: FAILED");
-  expect(summary).toMatch(/\n8 passed, 1 failed\n$/);
+  expect(summary).toMatch(/\n9 passed, 1 failed\n$/);
 });
 
 test("a global setup that throws, or a test that skips itself, fails only its own part", () => {
@@ -206,7 +207,6 @@ test("make soak gives all parts a new seed, and says how to repeat a failure", (
   const { status, stdout } = run("make soak", {
     "lib/property.test.ts": `import "fast-check";${PASSES}`,
     "test/lab/situations/random-faults.test.ts": PASSES,
-    "test/lab/reports/reports-over-time.test.ts": PASSES,
     "test/fuzz/main.ts":
       'import { SEED } from "../seed.ts"; throw new Error(`fails with ${SEED}`);',
   });
