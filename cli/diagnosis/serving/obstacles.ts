@@ -58,7 +58,10 @@ export function describeObstacle(
         `or check it with '${shell`kubectl describe node ${node}`}'.`
       );
     case "kubeProxyFails":
-      return `${cannot("its kube-proxy says that its rules are out of date")} Choose another node.`;
+      return (
+        `${node} can't take over ${addresses}: its kube-proxy says that its rules are out of ` +
+        "date. Choose another node, or read the log of kube-proxy there."
+      );
     case "noSpeaker":
       return cannot("no speaker is ready there");
     case "noInterface":

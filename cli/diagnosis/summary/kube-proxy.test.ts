@@ -33,6 +33,6 @@ test("no VIP can be moved to the node", () => {
   const changes = { speakerStatuses: fails, l2Statuses: [l2Status("web", "node1")] };
   expect(planMove(viewOf(snapshotWith(changes)), "default/web", "node2")).toEqual({
     kind: "refused",
-    message: expect.stringContaining("kube-proxy"),
+    message: expect.stringMatching(/^node2 can't take over .*kube-proxy/),
   });
 });
