@@ -109,7 +109,10 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
       });
 
       test("a second router gets the same routes, and the first session stays", async () => {
-        const before = await frr.show("bgp summary");
+        const countSessions = async (): Promise<string[]> =>
+          (await frr.show("bgp summary json")).match(/"connectionsEstablished": ?\d+/g) ?? [];
+        const before = await countSessions();
+        assert.equal(before.length, 3);
         const peer = {
           apiVersion: "metallb.io/v1beta2",
           kind: "BGPPeer",
@@ -118,7 +121,7 @@ describe.skipIf(reason !== undefined)(withSkipReason("with routers", reason), ()
         };
         await lab().apply(JSON.stringify(peer));
         await expectNextHops(BACKEND_HOST, NODE_ADDRESSES, "BIRD's route with three next hops");
-        assert.equal(before.match(/\*172\.20\.0\.1[123]/g)?.length, 3);
+        assert.deepEqual(await countSessions(), before);
         await expectAnswer(BACKEND_HOST);
       });
 
