@@ -78,6 +78,10 @@ class Speaker {
     return this.#statuses.nodeOfMetalLb(service);
   }
 
+  memberReturned(): void {
+    this.#statuses.memberReturned();
+  }
+
   lose(service: string): void {
     this.#statuses.setLeading(service, undefined);
   }
@@ -240,6 +244,19 @@ describe("LeaderStatuses", () => {
     two.lose(SERVICE);
     await clock.advance(600_000);
     expect([one.wonBack, two.wonBack]).toEqual([[SERVICE], []]);
+  });
+
+  test("has its object a second after a split, whenever that ends", async () => {
+    for (let seconds = 1; seconds <= 30; seconds++) {
+      const [winner, loser] = [start("node1", SERVICE), start("node2", SERVICE)];
+      await clock.advance(seconds * 1_000);
+      winner.memberReturned();
+      loser.lose(SERVICE);
+      await clock.advance(1_100);
+      expect(statuses(), `after ${seconds} s`).toEqual(leader("node1"));
+      await stop();
+      api = new FakeKubeClient();
+    }
   });
 
   test("takes a handover for no split", async () => {

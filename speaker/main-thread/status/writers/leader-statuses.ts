@@ -15,6 +15,7 @@ import { leaderStatus } from "../../../../lib/status/parse-statuses.ts";
 import type { LeadReason } from "../../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../../layer2/network-interface.ts";
 import {
+  BATCH_MS,
   isHeraldName,
   NODE_LABEL,
   objectName,
@@ -220,6 +221,16 @@ export class LeaderStatuses {
       this.#statuses.correct(name, DELETE_AFTER_MS[step] ?? 0);
     }
     others.changedAt = now;
+  }
+
+  /**
+   * Restores the objects that a second leader may have deleted, which otherwise wait longer each
+   * time. Call it when a member returns. The short delay lets the second leader step down.
+   */
+  memberReturned(): void {
+    for (const service of this.#contested.keys()) {
+      this.#statuses.correct(objectName("l2", this.#node, service), BATCH_MS);
+    }
   }
 
   #awaitSoleLeader(service: string, own: string): void {
