@@ -139,6 +139,17 @@ test("a node that is split off may be taken for dead", () => {
   expect(after(failing)).toHaveLength(1);
 });
 
+test("failures through a second leader are excused only during a split", () => {
+  const wire = { ...DEAD, nodes: ["node1", "node2"] };
+  const after = (world: Partial<World>): string[] =>
+    faultsOf([
+      [12, { wire, world, shown: { state: "untested" } }],
+      [5, { wire, world }],
+    ]);
+  expect(after({ isHidden: true })).toEqual([]);
+  expect(after({})).toContain("the map says that it works, but connections fail: appears");
+});
+
 test("a result may go only with a move or a mistake", () => {
   const untested = { condition: { reason: "Announced" } };
   expect(faultsOf([[1, untested]])).toEqual([expect.stringMatching(/loses its result/)]);

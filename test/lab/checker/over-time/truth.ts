@@ -17,9 +17,11 @@ const NEAR = 2;
 export class Truth {
   readonly #nodes: readonly (readonly string[])[];
   readonly #served: readonly ServedShare[];
+  readonly #isHidden: readonly boolean[];
 
   constructor({ key, mode }: WatchedService, rounds: readonly Round[]) {
     this.#nodes = rounds.map(({ wire }) => wire[key]?.nodes ?? []);
+    this.#isHidden = rounds.map(({ world }) => world.isHidden);
     const isMute = (at: number): boolean => this.#nodes[at]?.length === 0;
     // The client's ARP cache outlives an announcement, but a new client needs a reply.
     this.#served = rounds.map(({ wire }, at) =>
@@ -43,6 +45,14 @@ export class Truth {
   avoids(at: number, node: string): boolean {
     const isUsed = [at, at + 1].some((each) => this.nodesAt(each).includes(node));
     return !isUsed && this.nodesAt(at).length > 0;
+  }
+
+  /**
+   * Whether the client hears a leader on each side of a split. No speaker can notice that, because
+   * each tests only its own side.
+   */
+  hearsBothSides(at: number): boolean {
+    return this.#isHidden[at] === true && this.nodesAt(at).length > 1;
   }
 
   works(at: number): boolean {
