@@ -150,6 +150,25 @@ test("failures through a second leader are excused only during a split", () => {
   expect(after({})).toContain("the map says that it works, but connections fail: appears");
 });
 
+test("a VIP that nobody answers is excused only while its leader's speaker hangs", () => {
+  const wire = { ...DEAD, nodes: [] };
+  const stays = "the map says that it works, but connections fail: stays";
+  expect(faultsOf([[30, { wire, world: { silent: ["node1"] } }]])).not.toContain(stays);
+  expect(faultsOf([[30, { wire, world: { silent: ["node2"] } }]])).toContain(stays);
+});
+
+test("a condition that follows each of two moves in time is right", () => {
+  const message = "node2 announces 192.0.2.1 over layer 2.";
+  const movedTo = (leader: string): Change => ({ wire: { nodes: [leader] }, shown: { leader } });
+  const second = { ...movedTo("node3"), condition: { message } };
+  expect(
+    faultsOf([
+      [14, movedTo("node2")],
+      [14, second],
+    ]),
+  ).toEqual([]);
+});
+
 test("a result may go only with a move or a mistake", () => {
   const untested = { condition: { reason: "Announced" } };
   expect(faultsOf([[1, untested]])).toEqual([expect.stringMatching(/loses its result/)]);

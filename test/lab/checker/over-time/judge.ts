@@ -74,7 +74,11 @@ function untrueSpansOf({ claimIn, isUntrue }: Statement, rounds: readonly Round[
     const claim = claimIn(round, at);
     if (typeof claim !== "string" || !isUntrue(at, claim)) continue;
     const last = spans.at(-1);
-    const since = last?.end === at ? last.since : at;
+    // A claim that was true a moment ago is a statement of its own, which merely lags.
+    const lags = Array.from({ length: ROUNDS_AFTER_EVENT }, (_, index) => at - 1 - index).some(
+      (earlier) => !isUntrue(earlier, claim),
+    );
+    const since = last?.end === at && !lags ? last.since : at;
     if (last?.end === at && last.claim === claim) last.end += 1;
     else spans.push({ claim, at, end: at + 1, since });
   }

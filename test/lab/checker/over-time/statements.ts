@@ -57,14 +57,14 @@ function aboutConnections({ key }: WatchedService, truth: Truth): OfService[] {
       fault: "the map says that it works, but connections fail",
       limit: "map",
       claimIn: ({ map }) => map.services[key]?.state === "reachable" && "reachable",
-      isUntrue: (at) => truth.fails(at) && !truth.hearsBothSides(at),
+      isUntrue: (at) => truth.fails(at) && !truth.isHiddenFailure(at),
     },
     {
       // A dead node can have a pod of each Service, and that isn't worth a write to each.
       fault: "the condition says that it works, but no connection does",
       limit: "condition",
       claimIn: ({ conditions }) => conditions[key]?.reason === "Reachable" && "Reachable",
-      isUntrue: (at) => truth.failsEntirely(at) && !truth.hearsBothSides(at),
+      isUntrue: (at) => truth.failsEntirely(at) && !truth.isHiddenFailure(at),
     },
     {
       fault: "the map says that it fails, but connections work",

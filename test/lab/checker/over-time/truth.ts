@@ -3,7 +3,7 @@
  * request, so each verdict needs neighboring rounds too, and a round may prove nothing. Pure.
  */
 import type { ServedShare } from "../checks.ts";
-import type { Round, WatchedService } from "./round.ts";
+import type { Round, WatchedService, World } from "./round.ts";
 
 /**
  * A Service works in a round if no connection fails in this many further ones. If one of three pods
@@ -17,11 +17,11 @@ const NEAR = 2;
 export class Truth {
   readonly #nodes: readonly (readonly string[])[];
   readonly #served: readonly ServedShare[];
-  readonly #isHidden: readonly boolean[];
+  readonly #worlds: readonly World[];
 
   constructor({ key, mode }: WatchedService, rounds: readonly Round[]) {
     this.#nodes = rounds.map(({ wire }) => wire[key]?.nodes ?? []);
-    this.#isHidden = rounds.map(({ world }) => world.isHidden);
+    this.#worlds = rounds.map(({ world }) => world);
     const isMute = (at: number): boolean => this.#nodes[at]?.length === 0;
     // The client's ARP cache outlives an announcement, but a new client needs a reply.
     this.#served = rounds.map(({ wire }, at) =>
@@ -48,11 +48,15 @@ export class Truth {
   }
 
   /**
-   * Whether the client hears a leader on each side of a split. No speaker can notice that, because
-   * each tests only its own side.
+   * Whether a failure changes nothing in the cluster. During a split, the client can hear a leader
+   * on each side, but each speaker tests only its own. And a speaker that hangs keeps its status if
+   * no other node can take the VIP, until the regular test or the kubelet's probe notices that.
    */
-  hearsBothSides(at: number): boolean {
-    return this.#isHidden[at] === true && this.nodesAt(at).length > 1;
+  isHiddenFailure(at: number): boolean {
+    const { isHidden = false, silent = [] } = this.#worlds[at] ?? {};
+    if (isHidden) return this.nodesAt(at).length > 1;
+    const last = this.#nodes.slice(0, at).findLast(({ length }) => length > 0) ?? [];
+    return this.nodesAt(at).length === 0 && last.some((node) => silent.includes(node));
   }
 
   works(at: number): boolean {
