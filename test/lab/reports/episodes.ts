@@ -107,7 +107,7 @@ export const FIXED_HISTORY: readonly Episode[] = [
   ["restart", "node1", 6, 0],
   ["pause", "node3", 4, 6],
   ["wrongInterface", "", 22, 15],
-  ["powerLossWithLag", "node1", 5, 10],
+  ["powerLossWithLag", "node1", 14, 10],
   ["split", "node3", 10, 15],
   ["blackout", "node2", 5, 0],
 ];
