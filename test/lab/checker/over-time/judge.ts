@@ -74,8 +74,8 @@ function untrueSpansOf({ claimIn, isUntrue }: Statement, rounds: readonly Round[
     const claim = claimIn(round, at);
     if (typeof claim !== "string" || !isUntrue(at, claim)) continue;
     const last = spans.at(-1);
-    // A claim that was true a moment ago is a statement of its own, which merely lags.
-    const lags = Array.from({ length: ROUNDS_AFTER_EVENT }, (_, index) => at - 1 - index).some(
+    // A claim that was true in the last rounds is a statement of its own, which merely lags.
+    const lags = Array.from({ length: APPEARS.lagSeconds }, (_, index) => at - 1 - index).some(
       (earlier) => !isUntrue(earlier, claim),
     );
     const since = last?.end === at && !lags ? last.since : at;
