@@ -147,6 +147,18 @@ test("a dual-stack pod counts once", async () => {
   expect(counts).toEqual([1]);
 });
 
+test("the node of a pod that was marked as not ready still counts for the test", async () => {
+  let nodes: string[] = [];
+  await reconciledAfter(serviceWith(), 1, (reconciler) => {
+    const previous = sliceWith(1);
+    const marked = { addresses: [], nodeName: "node2", conditions: { ready: false } };
+    const object = { ...previous, endpoints: [...(previous.endpoints ?? []), marked] };
+    reconciler.endpointsChanged({ kind: "updated", previous, object });
+    nodes = reconciler.endpointNodesOf(KEY);
+  });
+  expect(nodes).toEqual(["node1", "node2"]);
+});
+
 const POD = { kind: "Pod", name: "web-x7k2p" };
 const VIRTUAL_MACHINE = { kind: "Pod", name: "virt-launcher-git-4fj2k" };
 
