@@ -329,6 +329,18 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.condition).toMatch(/node2 announces/);
   });
 
+  test("warns of nothing if a new Service's pod needs 25 seconds to start", async () => {
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.put(endpointSlices, endpoints("web")),
+    );
+    await fixture.pass(25_000);
+    client.put(endpointSlices, endpoints("web", "node1"));
+    await fixture.pass(3_000);
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await fixture.pass(2 * SETTLE_MS);
+    expect([fixture.events, fixture.patches]).toEqual([[], 1]);
+  });
+
   test("is written less and less often while another program keeps removing it", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.put(serviceL2Statuses, l2Status("web", "node1")),
