@@ -280,7 +280,7 @@ test("tests a new Service soon, however many others fail", async () => {
     table,
     leads: () => false,
     podCountOf: () => 2,
-    podNodesOf: () => [],
+    podNodesOf: () => ({ usable: [], all: [] }),
     isTurnedOff: () => false,
     forwarding: { hasKubeProxy: () => true },
     tcpPortsOf: () => [80],

@@ -88,7 +88,8 @@ test.each([
 
 test("the failure of a dead node's pod is no result, even just after the return", async () => {
   const fixture = await tested("open");
-  fixture.podNodes = ["node1", "node2"];
+  fixture.podNodes = ["node1"];
+  fixture.unreadyPodNodes = ["node2"];
   fixture.setState("node2", "down", "alive");
   failHalf(fixture);
   fixture.setPods(2);
@@ -119,9 +120,10 @@ test("a dead node doesn't hide that the pods on other nodes refuse connections",
   expect(fixture.result).toBe("Refused");
 });
 
-test("the only pod gets no SYN while its node is down, and so no cooldown", async () => {
+test("the only ready pod gets no SYN while its node is down, and so no cooldown", async () => {
   const fixture = withOnePod("filtered");
   fixture.podNodes = ["node2"];
+  fixture.unreadyPodNodes = ["node3"];
   fixture.setState("node2", "down", "alive");
   await fixture.pass(20_000);
   expect(fixture.syns).toEqual([]);

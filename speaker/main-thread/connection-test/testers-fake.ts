@@ -120,6 +120,7 @@ export class TesterFixture {
   ports: Map<number, PortState> | undefined;
   pods = 2;
   podNodes: string[] = [];
+  unreadyPodNodes: string[] = [];
   isTurnedOff = false;
   hasKubeProxy: boolean | undefined = true;
   /** When each SYN was sent, and to which IPv4 address. */
@@ -164,7 +165,10 @@ export class TesterFixture {
         table,
         leads: () => this.leaders.includes(node),
         podCountOf: () => this.pods,
-        podNodesOf: () => this.podNodes,
+        podNodesOf: () => ({
+          usable: this.podNodes,
+          all: [...this.podNodes, ...this.unreadyPodNodes],
+        }),
         isTurnedOff: () => this.isTurnedOff,
         forwarding: { hasKubeProxy: () => this.hasKubeProxy },
         tcpPortsOf: () => [...(this.ports?.keys() ?? [80])],

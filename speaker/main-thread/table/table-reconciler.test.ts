@@ -148,7 +148,7 @@ test("a dual-stack pod counts once", async () => {
 });
 
 test("the node of a pod that was marked as not ready still counts for the test", async () => {
-  let nodes: string[] = [];
+  let nodes: unknown;
   await reconciledAfter(serviceWith(), 1, (reconciler) => {
     const previous = sliceWith(1);
     const marked = { addresses: [], nodeName: "node2", conditions: { ready: false } };
@@ -156,7 +156,7 @@ test("the node of a pod that was marked as not ready still counts for the test",
     reconciler.endpointsChanged({ kind: "updated", previous, object });
     nodes = reconciler.endpointNodesOf(KEY);
   });
-  expect(nodes).toEqual(["node1", "node2"]);
+  expect(nodes).toEqual({ usable: ["node1"], all: ["node1", "node2"] });
 });
 
 const POD = { kind: "Pod", name: "web-x7k2p" };
