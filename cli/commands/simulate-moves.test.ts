@@ -76,6 +76,13 @@ test("a copy of another owner's Service is no move", async () => {
   ]);
 });
 
+test("a possible move in files that show no owner is named as not checked", async () => {
+  const objects = [...CONFIGURATION, inShop(manifest("web"))];
+  const { services } = clusterWith();
+  expect((await run(PRUNE, objects, { services })).out).toMatch(/files\s+replace\s+default\/web/);
+  expect((await run(PRUNE, objects, clusterWith())).out).not.toMatch(/files\s+replace/);
+});
+
 test("a Helm release with the same name in another namespace is no move", async () => {
   const annotations = {
     "meta.helm.sh/release-name": "web",

@@ -14,7 +14,7 @@ import type { Proposal } from "./proposal.ts";
  * @param version the plugin's
  */
 export function notCheckedFor(
-  { verb, change, others, encryptedPeers, skipped }: Proposal,
+  { verb, change, others, encryptedPeers, skipped, perhapsReplaced = [] }: Proposal,
   { effects, servicesWithAssumedPods, views }: ChangePrediction,
   version: string,
 ): string[] {
@@ -39,6 +39,11 @@ export function notCheckedFor(
       .filter((each) => each !== version),
   );
   const limits: [isTrue: boolean, text: string][] = [
+    [
+      perhapsReplaced.length > 0,
+      `whether these files replace ${listOf(perhapsReplaced)} (none of their objects has the ` +
+        "same Kustomization, Helm release, or Application)",
+    ],
     [applied.length > 0, "whether the API server accepts the change"],
     [
       servicesWithAssumedPods.length > 0,

@@ -9,7 +9,7 @@ import type { Effect } from "../change/effect.ts";
 import { isConfiguration, type Manifest } from "../change/manifest.ts";
 import type { FileObjects, OtherObject } from "./files.ts";
 import { installsHerald, releaseChangeOf, removalEffect } from "./own-release.ts";
-import { missingConfiguration, type Rename } from "./pruning.ts";
+import { missingConfiguration, possibleRenames, type Rename } from "./pruning.ts";
 import { type SortedManifests, sortManifests } from "./unknown-objects.ts";
 
 /** A change, as far as the files show it. */
@@ -23,6 +23,8 @@ export interface Proposal extends SortedManifests {
   readonly skipped: readonly OtherObject[];
   /** Whether the files apply one of Herald's resources. */
   readonly hasConfiguration: boolean;
+  /** The missing Services that have a successor, but whose owner the files don't show. */
+  readonly perhapsReplaced?: readonly string[];
 }
 
 type NamespaceChoice = Parameters<typeof sortManifests>[2];
@@ -84,12 +86,16 @@ export function withPruning(
   const missing = missingConfiguration(snapshot, proposal);
   const wouldDeleteAll = !proposal.hasConfiguration && missing.length > 0;
   const services = renames.map(({ former }): Manifest => ({ list: "services", object: former }));
+  const renamed = new Map(renames.map(({ former, successors }) => [keyOf(former), successors]));
   return {
     ...proposal,
+    perhapsReplaced: possibleRenames(snapshot, proposal)
+      .map(({ former }) => keyOf(former))
+      .filter((key) => !renamed.has(key)),
     change: {
       ...proposal.change,
       deleted: [...(wouldDeleteAll ? [] : missing), ...services],
-      renamed: new Map(renames.map(({ former, successors }) => [keyOf(former), successors])),
+      renamed,
     },
     effects: wouldDeleteAll ? [withoutOwnObjects(missing, snapshot)] : [],
   };
