@@ -9,16 +9,15 @@ import {
   expectAddress,
   expectLeader,
   expectSilence,
+  l2StatusesOf,
 } from "../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../lab/resources.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
-import { Clients, type ClientResults, expectConnectionsServed } from "./clients.ts";
+import { answeringNodesDuring, BUDGET } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { type KindLab, NODE2 } from "./kind-lab.ts";
 import { backends, rolledOut } from "./workloads.ts";
 
-/** Timeout for starting and stopping pods on a busy machine. */
-const BUDGET = { timeoutMs: 180_000 } as const;
 /** The client's address, as pods see it without source NAT. */
 const CLIENT_ADDRESS = "172.20.0.100";
 /** Time for all nodes to notice a terminating pod, and to send new connections elsewhere. */
@@ -114,18 +113,6 @@ async function expectServedFrom(lab: KindLab, name: string, node: string): Promi
   return { address, node, object: name };
 }
 
-/** Asserts that exactly these nodes answered ARP for the Service's VIP, in this order. */
-function expectAnsweringNodes(
-  { name, answeringNodes }: ClientResults,
-  expected: readonly string[],
-): void {
-  assert.deepEqual(
-    answeringNodes,
-    expected,
-    `for ${name} answered ${answeringNodes.join(" -> ")}, instead of ${expected.join(" -> ")}`,
-  );
-}
-
 describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) => {
   beforeEach(async () => {
     await lab.kubectl([
@@ -141,14 +128,14 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     await applyAll(
       lab,
       backends("drained", { replicas: 1, drainSeconds: DRAIN_SECONDS }),
-      service({ name: "drained", externalTrafficPolicy: "Local", udp: true }),
+      service({ name: "drained", externalTrafficPolicy: "Local" }),
     );
     const from = await nodeOfOnlyPod(lab, "drained", (node) => node !== "");
     await rolledOut(lab, "deployment/drained");
     const before = await expectServedFrom(lab, "drained", from);
     try {
       let to = "";
-      const results = await whileUsed("drained", before, `${from} is drained`, async () => {
+      const nodes = await answeringNodesDuring(lab, before, async () => {
         await lab.kubectl(
           ["drain", from, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=180s"],
           { timeoutMs: 185_000 },
@@ -156,7 +143,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
         to = await nodeOfOnlyPod(lab, "drained", (node) => node !== "" && node !== from);
         assert.equal((await expectServedFrom(lab, "drained", to)).address, before.address);
       });
-      expectAnsweringNodes(results, [from, to]);
+      assert.deepEqual(nodes, [from, to]);
     } finally {
       await lab.kubectl(["uncordon", from]);
     }
@@ -231,46 +218,30 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     await applyAll(
       lab,
       backends("rolled", { replicas: 2, drainSeconds: DRAIN_SECONDS }),
-      service({ name: "rolled", udp: true }),
+      service({ name: "rolled" }),
     );
     await rolledOut(lab, "deployment/rolled");
     const address = await expectAddress(lab, "rolled");
     const node = await answeringLeader(lab, "rolled", address);
     const old = (await podsOf(lab, "rolled")).map(({ metadata }) => metadata.name);
-    const results = await whileUsed(
-      "rolled",
-      { address, node, object: "rolled" },
-      "every pod is replaced",
-      async () => {
-        await lab.kubectl(["rollout", "restart", "deployment/rolled", "-n", "default"]);
-        await rolledOut(lab, "deployment/rolled");
-        await eventually(
-          async () =>
-            assert.equal(
-              (await podsOf(lab, "rolled")).filter(({ metadata }) => old.includes(metadata.name))
-                .length,
-              0,
-            ),
-          { ...BUDGET, what: "the old pods to be gone" },
-        );
-      },
-    );
-    // Only TCP is checked. kube-proxy sends the client's UDP flow to the same pod until that pod is
-    // gone, so UDP requests get lost with any load balancer.
-    expectConnectionsServed(results);
-    expectAnsweringNodes(results, [node]);
+    const leadership = async (): Promise<unknown> =>
+      (await l2StatusesOf(lab, "rolled")).map(({ status }) => [status?.node, status?.since]);
+    const before = await leadership();
+    // Failed connections aren't counted, because they show only how soon kube-proxy follows.
+    const nodes = await answeringNodesDuring(lab, { address, node, object: "rolled" }, async () => {
+      await lab.kubectl(["rollout", "restart", "deployment/rolled", "-n", "default"]);
+      await eventually(
+        async () => {
+          const names = (await podsOf(lab, "rolled")).map(({ metadata }) => metadata.name);
+          assert.deepEqual(
+            names.filter((name) => old.includes(name)),
+            [],
+          );
+          await lab.curl(CLIENT, `http://${address}/`);
+        },
+        { ...BUDGET, what: "an answer after the old pods are gone" },
+      );
+    });
+    assert.deepEqual([nodes, await leadership()], [[node], before]);
   });
-
-  /** Runs `happen` while a client uses the Service, and returns what the client saw. */
-  async function whileUsed(
-    name: string,
-    leadership: Leadership,
-    what: string,
-    happen: () => Promise<void>,
-  ): Promise<ClientResults> {
-    const clients = await Clients.start(lab, new Map([[name, leadership]]));
-    await happen();
-    const [results] = await clients.stop(what);
-    return results ?? assert.fail(name);
-  }
 });

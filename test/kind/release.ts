@@ -33,7 +33,7 @@ export async function waitForRelease(kubectl: Kubectl): Promise<void> {
           .filter((line) => line !== "");
         return lines.length > 0 && lines.every(isRolledOut);
       },
-      { timeoutMs: READY_BUDGET_MS, intervalMs: 200, what: "Herald's pods to be Ready" },
+      { timeoutMs: READY_BUDGET_MS, intervalMs: 1000, what: "Herald's pods to be Ready" },
     );
   } catch (error) {
     throw new Error(

@@ -29,15 +29,10 @@ import {
   SPEAKER,
   DENIED_TO_SPEAKER,
 } from "./access-review.ts";
+import { BUDGET } from "./clients.ts";
 import { EXCLUSION_LABEL } from "./cluster/create.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { NODE1 } from "./kind-lab.ts";
-
-/**
- * The timeout for starting pods, and for anything else that goes through kubectl, on a busy
- * machine.
- */
-const BUDGET = { timeoutMs: 180_000 } as const;
 
 /** The processes of a program on all nodes. The nodes are containers, so this machine sees them. */
 function processesOf(program: "controller" | "speaker"): number[] {

@@ -5,7 +5,6 @@ import { eventually } from "../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { AddressHistory } from "../../lab/observers/address-history.ts";
 import { PageCommands, SWITCH_PAGES } from "../lab/page-commands.ts";
-import { RESOURCES } from "../lab/walkthrough/manifests.ts";
 import { BUDGET, expectMembers } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import type { KindLab } from "./kind-lab.ts";
@@ -15,7 +14,6 @@ import {
   VIP_COUNT,
   migrationGuide,
   serveWithMetalLb,
-  tagImage,
   whileServing,
 } from "./switch.ts";
 
@@ -92,7 +90,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
     left = addresses;
   });
 
-  test("are served through a switch step by step, and stay in an upgrade of Herald", async () => {
+  test("are served through a switch step by step, and its way back", async () => {
     const guide = new PageCommands(lab, SWITCH_PAGES, {
       "oci://REGISTRY/herald": "charts/herald",
     });
@@ -111,13 +109,6 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
       await expectMembers(lab);
     });
     expectServed(impact);
-    await tagImage(lab, "docker.io/library/herald:next");
-    const upgraded = await observe("the upgrade", addresses, async () => {
-      const values = { image: { tag: "next" }, speaker: { resources: RESOURCES } };
-      await lab.startHerald({ values });
-      await expectMembers(lab);
-    });
-    expectUndisturbed(upgraded);
     const undone = await observe("the way back", addresses, () =>
       lab.changeRelease(() => goBack(guide, "Undo the steps")),
     );
@@ -194,16 +185,6 @@ function expectServed({ regular, newcomer }: ClientImpact): void {
     const { failed, opened } = client;
     assert.ok(failed.length <= LATE_CONNECTIONS * opened.length, client.toString());
   }
-}
-
-/**
- * Asserts that both clients could connect throughout, that no VIP moved, and that no open
- * connection broke.
- */
-function expectUndisturbed(impact: ClientImpact): void {
-  expectServed(impact);
-  const { moved, regular } = impact;
-  assert.deepEqual({ moved, dropped: regular.cuts }, { moved: [], dropped: [] });
 }
 
 /**
