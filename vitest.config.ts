@@ -8,6 +8,7 @@ import { PATIENCE_MS } from "./test/patience.ts";
  *
  * - `make test` runs `lab-main` and `unit`.
  * - `make test-e2e` runs `situations`, `reports`, `lab`, `readme`, `kind`, `rights`, and `slow`.
+ * - `make soak` runs `rare-setups`.
  */
 const FILES = {
   /** Assignment, ARP, NDP, failover, and BGP with real packets. */
@@ -21,8 +22,15 @@ const FILES = {
   situations: ["test/lab/situations/situations.test.ts"],
   /** It runs alone, because it keeps two cores busy, and judges by seconds. */
   reports: ["test/lab/reports/reports-over-time.test.ts"],
+  /** An emulated kernel, unusual flags, and the lab's own commands. They need much CPU time. */
+  "rare-setups": [
+    "test/lab/guest/kernel.test.ts",
+    "test/lab/bgp/vrf.test.ts",
+    "test/lab/leadership/flags.test.ts",
+    "test/lab/lab.test.ts",
+  ],
   /** Kubernetes in network namespaces. The other files in test/lab/ are unit tests. */
-  lab: ["test/lab/!(checker)/**/*.test.ts", "test/lab/lab.test.ts"],
+  lab: ["test/lab/!(checker)/**/*.test.ts"],
   /** It creates a kind cluster of its own, so it must not run beside the shared one. */
   readme: ["test/kind/readme.test.ts"],
   kind: ["test/kind/**/*.test.ts"],
@@ -110,6 +118,7 @@ const config = defineConfig({
       { test: { ...filesOf("lab-main"), ...ON_LAB } },
       { test: { ...filesOf("situations"), ...ON_LAB } },
       { test: { ...filesOf("reports"), ...ON_LAB } },
+      { test: { ...filesOf("rare-setups"), ...ON_LAB } },
       { test: { ...filesOf("lab"), ...ON_LAB } },
       { test: { ...filesOf("readme"), ...ON_CLUSTER } },
       { test: { ...filesOf("kind"), ...ON_KIND } },

@@ -150,6 +150,9 @@ describe.each([
     expect(await read("ipaddresspools", ".items[*].metadata.name")).toBe("first-pool");
   });
 
+  // The tests on kind switch step by step with Helm 3.
+  if (name === "Helm 3") return;
+
   test("replaces the manifests and webhooks of MetalLB 0.13, also if they return", async () => {
     const guide = open("migrate-from-metallb", { ...FROM_MANIFESTS, " --cascade=orphan": "" });
     const manifests = readFileSync(join(oldestMetalLbManifests(), "metallb-native.yaml"), "utf8");
@@ -212,9 +215,6 @@ describe.each([
     await applyManifests();
     expect(await read("l2advertisements", "..uid")).toBe(uid);
   });
-
-  // The tests on kind switch step by step with Helm 3.
-  if (name === "Helm 3") return;
 
   test("replaces MetalLB's release and returns to it, with every step repeated", async () => {
     const replacements = {

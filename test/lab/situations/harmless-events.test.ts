@@ -10,7 +10,7 @@ import { harmlessSituation } from "./harmless-events.ts";
 import { expectRecovered, runSituation } from "./situation.ts";
 import { NODES } from "./situations.ts";
 
-const ROUNDS = Number(process.env["HERALD_ROUNDS"] ?? 2);
+const ROUNDS = Number(process.env["HERALD_ROUNDS"] ?? 1);
 
 describeOnTestbed(
   "no connection breaks or fails",

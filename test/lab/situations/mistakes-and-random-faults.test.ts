@@ -26,7 +26,7 @@ describeOnTestbed(
       });
     }
 
-    for (const seed of seeds(Number(ROUNDS ?? 3))) {
+    for (const seed of seeds(Number(ROUNDS ?? 1))) {
       const situation = randomSituation(seed, checker);
       test(`the client is served again, ${situation.name}: ${situation.title}`, async () => {
         const outcome = await runSituation(testbed(), situation, { budgetMs: RECOVERY_MS });

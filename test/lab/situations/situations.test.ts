@@ -1,7 +1,7 @@
 /**
  * Runs the situations against Herald, and checks what the client and `doctor` see.
- * `HERALD_SITUATIONS` selects which: `e2e` (the default), `soak` for the others that have a limit
- * on cut connections, or `all`. `HERALD_ROUNDS` sets how often each one runs.
+ * `HERALD_SITUATIONS` selects which: `e2e` (the default), `soak` for the rare ones and the others
+ * that have a limit on cut connections, or `all`. `HERALD_ROUNDS` sets how often each one runs.
  */
 import assert from "node:assert/strict";
 import { test } from "vitest";
@@ -36,27 +36,41 @@ const TESTED_ELSEWHERE = [
   // In the situations clients-switch and two-interfaces.
   "clients-switch-named",
 ];
-/**
- * The BGP situations of `make test-e2e`: two faults of a node, a reset by the router, a reset by
- * Herald, and an upgrade behind BIRD. test/lab/bgp/ has further tests of BFD, restarts, and
- * upgrades.
- */
-const TESTED_WITH_BGP = [
+/** Unusual networks and faults, for which only `make soak` has time. */
+const RARE = [
+  "receives-no-ip",
+  "many-addresses",
+  "hundred-vips",
+  "speaker-removed",
+  "slow-start",
+  "foreign-status",
+  "proxy-arp-restart",
+  "spoofing-filter",
+  "vlan-without-address",
+  "two-interfaces",
+  "vip-on-all-nodes",
+  "balance-alb",
+  "nodes-switch",
+  "dhcp-switch",
   "bgp-reboot",
-  "bgp-stopped-agent",
-  "bgp-resets",
   "bgp-hold-time",
-  "bgp-upgrade-bird",
 ];
+/**
+ * The BGP situations of `make test-e2e`: a fault of a node, a reset by the router, and an upgrade
+ * behind BIRD. test/lab/bgp/ has further tests of BFD, restarts, and upgrades.
+ */
+const TESTED_WITH_BGP = ["bgp-stopped-agent", "bgp-resets", "bgp-upgrade-bird"];
 const ALL = [...SITUATIONS, ...BGP_SITUATIONS];
 const IN_E2E = [
-  ...SITUATIONS.filter(({ name }) => !TESTED_ELSEWHERE.includes(name)),
+  ...SITUATIONS.filter(({ name }) => ![...TESTED_ELSEWHERE, ...RARE].includes(name)),
   ...BGP_SITUATIONS.filter(({ name }) => TESTED_WITH_BGP.includes(name)),
 ];
-const WITH_CUT_LIMIT = ALL.filter((each) => limitsCuts(each, each.services?.mode ?? "layer2"));
+const IN_SOAK = ALL.filter(
+  (each) => RARE.includes(each.name) || limitsCuts(each, each.services?.mode ?? "layer2"),
+);
 const SELECTIONS: Readonly<Record<string, readonly Situation[]>> = {
   e2e: IN_E2E,
-  soak: WITH_CUT_LIMIT.filter((each) => !IN_E2E.includes(each)),
+  soak: IN_SOAK.filter((each) => !IN_E2E.includes(each)),
   all: ALL,
 };
 const TESTED =
