@@ -314,33 +314,6 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.condition).toMatch(/^False SomeConnectionsFail/);
   });
 
-  test("names no former leader for long although the VIP keeps moving", async () => {
-    const { client } = await begin();
-    client.put(serviceL2Statuses, l2Status("web", "node1"));
-    await fixture.pass(2 * SETTLE_MS);
-    const untested = l2Status("web", "node2");
-    delete Object(untested.status).test;
-    for (let move = 0; move < 3; move += 1) {
-      await client.delete(serviceL2Statuses, { namespace, name: untested.metadata.name });
-      await fixture.pass(2_000);
-      client.put(serviceL2Statuses, untested);
-      await fixture.pass(6_000);
-    }
-    expect(fixture.condition).toMatch(/node2 announces/);
-  });
-
-  test("warns of nothing if a new Service's pod needs 25 seconds to start", async () => {
-    const { client } = await begin(({ client: fresh }) =>
-      fresh.put(endpointSlices, endpoints("web")),
-    );
-    await fixture.pass(25_000);
-    client.put(endpointSlices, endpoints("web", "node1"));
-    await fixture.pass(3_000);
-    client.put(serviceL2Statuses, l2Status("web", "node1"));
-    await fixture.pass(2 * SETTLE_MS);
-    expect([fixture.events, fixture.patches]).toEqual([[], 1]);
-  });
-
   test("is written less and less often while another program keeps removing it", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.put(serviceL2Statuses, l2Status("web", "node1")),

@@ -117,8 +117,9 @@ function refusalEffect(why: string, { before, after }: ComparedService): Service
     reason: isPending ? "StaysPending" : "RequestRefused",
     message: [what, ...(isKnown ? ["That's so without this change too."] : []), why].join(" "),
     nextStep: mayBeRenamed
-      ? "If you rename or move that Service, keep the address. With --prune, it counts as deleted " +
-        "if an object in the files has the same Kustomization, Helm release, or Application."
+      ? "If you rename or move that Service, keep the address. With --prune, it counts as " +
+        "deleted if an object in the files has the same Kustomization, Helm release, or " +
+        "Application."
       : "",
   };
 }
