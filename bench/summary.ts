@@ -151,7 +151,10 @@ const TABLES: Readonly<Record<string, Table>> = {
     (figures) => `${tally(figures)}\n\n${shortComparisonTable(figures, COMMON_SITUATIONS)}`,
     of("situations"),
   ],
-  draining: [(figures) => drainingTable(figures, DRAINING_SITUATIONS), of("situations")],
+  draining: [
+    (figures) => drainingTable(figures, DRAINING_SITUATIONS),
+    (figure) => figure.bench === "situations" && !figure.case.startsWith("BGP"),
+  ],
 };
 
 /** The tables of one benchmark, whether or not a page shows them. */
