@@ -56,6 +56,19 @@ test("a failure is retried soon after a node returns, and stays until then", asy
   expect(fixture.result).toBe("Connected");
 });
 
+test.each([1_000, 2_000, 3_000, 4_000, 5_000])(
+  "a repair after %i ms is tested once kube-proxy has it, although a retry is due",
+  async (ms) => {
+    const fixture = await tested("closed");
+    await fixture.pass(ms);
+    fixture.setPods(3);
+    await fixture.pass(2_000);
+    fixture.ports?.set(80, "open");
+    await fixture.pass(6_000);
+    expect(fixture.result).toBe("Connected");
+  },
+);
+
 test("a node that keeps returning doesn't end the cooldown of one pod", async () => {
   const fixture = withOnePod("filtered");
   for (let turn = 0; turn < 10; turn += 1) {

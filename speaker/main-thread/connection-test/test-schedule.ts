@@ -26,11 +26,10 @@ import type { TesterView } from "./tester-view.ts";
 
 /** The time from the appearance of a leader's status without a result until the first test. */
 const NEW_LEADER_DELAY_MS = 1_000;
-/**
- * Time from a change of the Service or its pods to the test. kube-proxy needs up to two seconds for
- * such a change.
- */
-const CHANGE_DELAY_MS = 2_500;
+/** The longest time that kube-proxy needs for a change of the Service or its pods. */
+const KUBE_PROXY_MS = 2_000;
+/** Time from such a change to the test. */
+const CHANGE_DELAY_MS = KUBE_PROXY_MS + 500;
 /** Time between two tests without a change. It grows with the number of Services, to save CPU. */
 const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as const;
 /**
@@ -71,6 +70,8 @@ export class TestSchedule {
   readonly #cooldowns = new Map<string, Cooldown>();
   /** The Services whose deadline a second pod has postponed. That happens once for a deadline. */
   readonly #postponed = new Set<string>();
+  /** When each Service or its pods last changed, until its next test. */
+  readonly #changedAt = new Map<string, number>();
   /** The Services whose status has a failure, or no result. */
   readonly #unproven = new Set<string>();
   /** The Services that this speaker is testing now. */
@@ -97,7 +98,10 @@ export class TestSchedule {
   statusChanged(service: string): void {
     const leader = this.#cluster.leaderOf(service);
     this.#unproven.delete(service);
-    if (leader === undefined) return this.#deadlines.clear(service);
+    if (leader === undefined) {
+      this.#changedAt.delete(service);
+      return this.#deadlines.clear(service);
+    }
     if (leader.test === undefined || isFailure(leader.test.result)) this.#unproven.add(service);
     const { clock, node } = this.#options;
     if (leader.test === undefined) {
@@ -124,6 +128,13 @@ export class TestSchedule {
   /** Schedules an early test after a change of the Service or its pods, if it has a leader. */
   serviceChanged(service: string): void {
     if (this.#cluster.leaderOf(service) !== undefined) this.#testWithin(service, CHANGE_DELAY_MS);
+  }
+
+  /** The same for a change that kube-proxy has to apply. A test that comes sooner is repeated. */
+  forwardingChanged(service: string): void {
+    if (this.#cluster.leaderOf(service) === undefined) return;
+    this.#changedAt.set(service, this.#options.clock.now());
+    this.serviceChanged(service);
   }
 
   /**
@@ -225,7 +236,11 @@ export class TestSchedule {
         this.#deadlines.set(service, cooldownEnd);
         continue;
       }
-      this.#deadlines.set(service, now + this.#intervalMs() * this.#portFactor(service));
+      // A test that was due anyway can come before kube-proxy has applied a change.
+      const isEarly = now < (this.#changedAt.get(service) ?? -Infinity) + KUBE_PROXY_MS;
+      const nextMs = isEarly ? CHANGE_DELAY_MS : this.#intervalMs() * this.#portFactor(service);
+      this.#changedAt.delete(service);
+      this.#deadlines.set(service, now + nextMs);
       const test = this.#startTest(service);
       if (test === undefined) continue;
       started += 1;
