@@ -40,8 +40,6 @@ const NOTHING: ActualService = {
   reached: [],
   isGranted: true,
 };
-/** `make soak` runs hundreds of histories, which can take many minutes on a busy machine. */
-const LONG = { timeout: 1_800_000 };
 const IP = /10\.0\.0\.\d+|fd00::\w+/g;
 
 /** The facts that the effects state, in the words of `factsOf`. */
@@ -189,7 +187,7 @@ async function check(
   return reasons;
 }
 
-test("the controller and the speakers do what the commands state", LONG, async () => {
+test("the controller and the speakers do what the commands state", async () => {
   const reasons = new Set<string>();
   const property = fc.asyncProperty(history, async (each) => {
     const found = await check(each, (cluster, change) => cluster.predict(change));
@@ -232,7 +230,7 @@ async function runPipeline(
   return codes;
 }
 
-test("a commit that passes does no harm, even with a typing mistake", LONG, async () => {
+test("a commit that passes does no harm, even with a typing mistake", async () => {
   const codes = new Set<unknown>();
   const property = fc.asyncProperty(historyWithTypos, async (each) => {
     for (const code of await runPipeline(each)) codes.add(code);
