@@ -27,6 +27,8 @@ export interface CheckOptions<T> {
    * it's the whole object.
    */
   readonly conflictKey?: (value: T) => unknown;
+  /** Whether an unchanged object now applies to more than before. It then counts as changed. */
+  readonly hasSpread?: (value: T) => boolean;
   /** Objects can only conflict within a group. By default, all are in one. */
   readonly groupOf?: (value: T) => string;
   /** Checks an object for conflicts with those accepted before it. Returns its usable part. */
@@ -83,6 +85,7 @@ function parseResource<T>(object: CustomResource, options: CheckOptions<T>): Par
   const isUnchanged =
     value !== undefined &&
     before !== undefined &&
+    options.hasSpread?.(value) !== true &&
     isSameConfig(conflictKey(value), conflictKey(before));
   const precedence = [isUnchanged ? 0 : 1, statusPrecedence(object), creationTimestamp, name].join(
     " ",

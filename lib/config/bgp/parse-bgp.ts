@@ -43,6 +43,12 @@ export interface BgpResources {
  */
 export type ConfiguredNodes = readonly (Labels | undefined)[] | "any";
 
+/** The labels of one node, before and after a change. */
+export interface Relabeling {
+  readonly before: Labels | undefined;
+  readonly after: Labels | undefined;
+}
+
 /** The valid BGP resources, in Herald's own types. */
 export interface BgpConfig {
   /** The peers by their name, sorted. */
@@ -74,11 +80,14 @@ export function resourcesForNode(resources: BgpResources, labels: Labels): BgpRe
  * Reads the BGP part of the configuration.
  *
  * @param previous The configuration in use. Its objects win conflicts.
+ * @param relabeled What has changed since `previous`. An object that now selects a further node is
+ *   new to that node's speaker, and so loses a conflict there.
  */
 export function parseBgp(
   resources: BgpResources,
   nodes: ConfiguredNodes,
   previous?: BgpConfig,
+  relabeled: readonly Relabeling[] = [],
 ): ParseResult<BgpConfig> {
   const communities = checkCommunities(resources.communities ?? []);
   const definitions = [...communities.valid.values()].flatMap((names) => [...names]);
@@ -89,7 +98,9 @@ export function parseBgp(
     previous: previous?.bfdProfiles,
     read: readBfdProfile,
   });
-  const context = { resources, shareANode: nodeOverlapOf(nodes), previous };
+  const hasSpread: ParseContext["hasSpread"] = ({ nodeSelectors: own }) =>
+    relabeled.some(({ before, after }) => matchesAny(own, after) && !matchesAny(own, before));
+  const context = { resources, shareANode: nodeOverlapOf(nodes), previous, hasSpread };
   const advertisements = checkAdvertisements(context, communityNames);
   const peers = checkPeers(context, profiles.valid);
   // If a BFDProfile is deleted while a peer refers to it, the peer keeps the profile's last
@@ -114,6 +125,7 @@ interface ParseContext {
   readonly resources: BgpResources;
   readonly shareANode: NodeOverlap;
   readonly previous: BgpConfig | undefined;
+  readonly hasSpread: (object: BgpPeer | BgpAdvertisement) => boolean;
 }
 
 function checkCommunities(objects: readonly CustomResource[]): CheckResult<CommunityNames> {
@@ -135,7 +147,7 @@ function checkCommunities(objects: readonly CustomResource[]): CheckResult<Commu
 }
 
 function checkAdvertisements(
-  { resources, shareANode, previous }: ParseContext,
+  { resources, shareANode, previous, hasSpread }: ParseContext,
   communityNames: CommunityNames | undefined,
 ): CheckResult<BgpAdvertisement> {
   const kind = "BGPAdvertisement";
@@ -147,6 +159,7 @@ function checkAdvertisements(
     kind,
     objects: resources.advertisements ?? [],
     previous: former,
+    hasSpread,
     read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
     conflictKey: (own) => ({ ...own, communities: [], weightByPods: false }),
     resolveConflicts: (advertisement, errors, others) => {
@@ -168,7 +181,7 @@ function checkAdvertisements(
 }
 
 function checkPeers(
-  { resources, shareANode, previous }: ParseContext,
+  { resources, shareANode, previous, hasSpread }: ParseContext,
   profiles: ReadonlyMap<string, BfdProfile>,
 ): CheckResult<BgpPeer> {
   const kind = "BGPPeer";
@@ -178,6 +191,7 @@ function checkPeers(
     kind,
     objects: resources.peers ?? [],
     previous: previous?.peers,
+    hasSpread,
     read: readBgpPeer,
     groupOf: sessionKeyOf,
     conflictKey: (peer) => [sessionKeyOf(peer), peer.nodeSelectors],

@@ -1,5 +1,5 @@
 /** Builds the one picture of the cluster by which the controller and the plugin judge Services. */
-import { parseBgp } from "../../config/bgp/parse-bgp.ts";
+import { parseBgp, type Relabeling } from "../../config/bgp/parse-bgp.ts";
 import { parseConfig } from "../../config/parse-config.ts";
 import { externalIpUsers } from "../../placement/external-ips.ts";
 import { nodeInfo } from "../../placement/object-info.ts";
@@ -55,7 +55,7 @@ export function parseCluster(
   const config = parseConfig(objects, previous?.parts.config);
   const labels = nodes.map((node) => node.labels);
   const resources = resourcesOf(objects);
-  const bgp = parseBgp(resources, labels, previous?.parts.bgp);
+  const bgp = parseBgp(resources, labels, previous?.parts.bgp, relabeled(previous, nodes));
   return new ClusterInfo({
     ...liveness,
     namespace: objects.namespace,
@@ -70,6 +70,14 @@ export function parseCluster(
     externalIpUsers: externalIpUsers(objects.services, loadBalancerClass),
     localSharers: localSharersOf(objects.services, objects.bgpStatuses),
   });
+}
+
+/** The former and the present labels of each node whose labels may have changed. */
+function relabeled(previous: ClusterInfo | undefined, nodes: ClusterParts["nodes"]): Relabeling[] {
+  const former = new Map(previous?.parts.nodes.map(({ name, labels }) => [name, labels]));
+  return nodes
+    .map(({ name, labels }) => ({ before: former.get(name) ?? labels, after: labels }))
+    .filter(({ before, after }) => before !== after);
 }
 
 /** The resources from which the speakers read their configuration. */
