@@ -490,13 +490,16 @@ test("reports a refused condition until the Service no longer needs it", async (
 
 test.each([
   [{ running: {} }, true, /^True Announced: node1 announces/],
+  // It was ready for 10 seconds, and hangs.
+  [{ running: { startedAt: "2025-12-31T23:59:50Z" } }, true, /^False NoSpeaker/],
   [{ running: { startedAt: "1969-12-31T00:00:00Z" } }, true, /^False NoSpeaker/],
   [{ running: {} }, false, /^False NoSpeaker/],
   [{ waiting: { reason: "CrashLoopBackOff" } }, true, /^False NoSpeaker/],
 ])("judges the only speaker, unready and %j, with a session: %s", async (state, waits, text) => {
   await begin(({ client }) => {
     for (const name of ["speaker-node2", "speaker-node3"]) client.remove(pods, { namespace, name });
-    const conditions = [{ type: "Ready", status: "False" }];
+    const lastTransitionTime = "2026-01-01T00:00:00Z";
+    const conditions = [{ type: "Ready", status: "False", lastTransitionTime }];
     const status = {
       phase: "Running",
       conditions,

@@ -56,8 +56,10 @@ export interface CachedPod extends CachedObject {
   spec?: Pick<Spec<Pod>, "nodeName" | "hostNetwork"> & {
     containers?: Pick<Container, (typeof CONTAINER_FIELDS)[number]>[];
   };
-  status?: Pick<Status<Pod>, (typeof POD_STATUS_FIELDS)[number] | "containerStatuses"> &
-    Pick<Status<Node>, "conditions">;
+  status?: Pick<
+    Status<Pod>,
+    (typeof POD_STATUS_FIELDS)[number] | "conditions" | "containerStatuses"
+  >;
 }
 
 /** An EndpointSlice in an informer's cache. */
@@ -164,15 +166,21 @@ function stripPod(object: KubeObject): object {
   return kept;
 }
 
-/** The running containers of a pod that isn't ready. They tell a start from a crash loop. */
+/**
+ * The running containers of a pod that isn't ready, and since when it isn't. They tell a start from
+ * a crash loop, and from a program that hangs.
+ */
 function runningContainersOf({
   conditions,
   containerStatuses = [],
-}: Status<Pod>): Pick<Status<Pod>, "containerStatuses"> {
-  const isUnready = conditions?.some(({ type, status }) => type === "Ready" && status !== "True");
+}: Status<Pod>): Pick<Status<Pod>, "conditions" | "containerStatuses"> {
+  const unready = conditions?.find(({ type, status }) => type === "Ready" && status !== "True");
   const running = containerStatuses.filter(({ state }) => state?.running !== undefined);
-  if (isUnready !== true || running.length === 0) return {};
-  return { containerStatuses: running.map((each) => defined(each, ["name", "state"])) };
+  if (unready === undefined || running.length === 0) return {};
+  return {
+    conditions: [defined(unready, ["type", "status", "lastTransitionTime"])],
+    containerStatuses: running.map((each) => defined(each, ["name", "state"])),
+  };
 }
 
 function stripNode(object: KubeObject): object {
