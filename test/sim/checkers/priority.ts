@@ -92,10 +92,10 @@ export class PriorityChecker implements Checker {
         rows.flatMap(({ address }) => [...cluster.leaders(address)]),
       );
       if (row === undefined || leader === undefined) continue;
-      // During a handover, both nodes answer.
+      // During a handover, both nodes answer. Then the successor keeps the VIP for the same time.
       const isRecent = (id: NodeId): boolean =>
         cluster.now - (cluster.nodes[id]?.tookAt(row.address) ?? -Infinity) < STATED_MS.handover;
-      if (second !== undefined && [leader, second].some(isRecent)) continue;
+      if (isRecent(leader) || (second !== undefined && isRecent(second))) continue;
       this.checks += 1;
       const first =
         second ?? cluster.nodes.find(({ id }) => mustPreempt(cluster, row, id, leader))?.id;
