@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
 import { keyOf } from "../../lib/kube/objects.ts";
+import { isOfClass } from "../../lib/reasons/reasons.ts";
 import type { Judgment, PredictedCluster } from "./predicted-cluster.ts";
 import type { TestChange, TestManifest } from "./random-changes.ts";
 
@@ -46,9 +47,15 @@ export async function makeAndCheckRule(
       expect(now, key).not.toEqual([]);
     }
   }
+  const known = new Set(errors.map(identityOf));
   const isNew = (error: string): boolean =>
-    !errors.includes(error) && !NOT_FROM_OBJECTS.test(error);
+    !known.has(identityOf(error)) && !NOT_FROM_OBJECTS.test(error);
   expect((await cluster.errorsOfDoctor()).filter(isNew)).toEqual([]);
+}
+
+/** A partial repair can uncover the next reason why a Service isn't announced. That's no harm. */
+function identityOf(error: string): string {
+  return error.replace(/\w+$/, (reason) => (isOfClass(reason, "notAnnounced") ? "" : reason));
 }
 
 function servicesIn(manifests: readonly TestManifest[]): TestManifest[] {
