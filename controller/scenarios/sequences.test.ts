@@ -59,6 +59,8 @@ class PatchRecorder {
   #views = new Map<string, View>();
   readonly expected = { assigned: 0, problems: 0 };
   readonly patched = new Map<string, number>();
+  /** The addresses that Services have gained in this step, even if only for a moment. */
+  readonly gains: { readonly name: string; readonly address: string }[] = [];
   /** Addresses that a Service got while another one had them, without valid sharing. */
   readonly duplicates: string[] = [];
 
@@ -85,6 +87,7 @@ class PatchRecorder {
       this.patched.set(name, (this.patched.get(name) ?? 0) + 1);
       if (view.isProblem && view.reason !== old.reason) this.expected.problems += 1;
       const gained = view.shown.filter((address) => !old.shown.includes(address));
+      this.gains.push(...gained.map((address) => ({ name, address })));
       if (gained.length > 0) this.expected.assigned += 1;
       for (const [other, { shown }] of this.#views) {
         if (
@@ -123,11 +126,10 @@ function movedWithoutCause(
 }
 
 /** The Services that have got a former address back. They may move, and needn't wait in line. */
-function returned(before: ReadonlyMap<string, View>, now: ReadonlyMap<string, View>): string[] {
-  return [...before].flatMap(([name, { former, shown }]) => {
-    const isBack = (address: string): boolean =>
-      former.includes(address) && !shown.includes(address);
-    return now.get(name)?.shown.some(isBack) === true ? name : [];
+function returned(before: ReadonlyMap<string, View>, { gains }: PatchRecorder): string[] {
+  return gains.flatMap(({ name, address }) => {
+    const { former = [], shown = [] } = before.get(name) ?? {};
+    return former.includes(address) && !shown.includes(address) ? name : [];
   });
 }
 
@@ -141,6 +143,7 @@ async function follow(steps: readonly Step[]): Promise<{ lost: number; left: num
     const views = recorder.refresh();
     const before = new Map([...views].map(([name, { shown }]) => [name, shown]));
     recorder.patched.clear();
+    recorder.gains.length = 0;
     const done = fixture.perform(each);
     const changes =
       fixture.dropOverlappingPools() + (each.kind === "rename" || each.kind === "split" ? 2 : 1);
@@ -155,7 +158,7 @@ async function follow(steps: readonly Step[]): Promise<{ lost: number; left: num
     expect(recorder.duplicates, at).toStrictEqual([]);
     expect(formerAddresses.check(each, changes), at).toStrictEqual([]);
     expect(recreations.check(each), at).toStrictEqual([]);
-    for (const name of returned(views, recorder.refresh())) before.delete(name);
+    for (const name of returned(views, recorder)) before.delete(name);
     expect(movedWithoutCause(fixture, before, kept), at).toStrictEqual([]);
     expect(
       findOrderViolations(fixture.world, before, "name" in each ? each.name : undefined),

@@ -144,9 +144,16 @@ function expectSame(trial: Trial): void {
     expect(after.invalid.size).toBeGreaterThan(0);
     return;
   }
-  const uncertain = decidedByOrder(trial);
+  const decided = decidedByOrder(trial);
+  // An IP that one of those hasn't taken can fulfill the request of another Service.
+  const requesters = effects
+    .filter(({ reason }) => reason === "RequestRefused" && decided.size > 0)
+    .map(({ subject }) => `${subject.namespace}/${subject.name}`)
+    .filter((key) => after.services.get(key)?.isGranted === true);
+  const uncertain = decided.union(new Set(requesters));
   const isCertain = (fact: string): boolean =>
-    / loses [\df]/.test(fact) || !uncertain.has(serviceIn(fact));
+    !uncertain.has(serviceIn(fact)) ||
+    (/ loses [\df]/.test(fact) && !requesters.includes(serviceIn(fact)));
   expect(new Set(statementsOf(effects).filter(isCertain))).toEqual(
     new Set(factsOf(before, after).filter(isCertain)),
   );
