@@ -84,7 +84,7 @@ export class FormerAddressChecker {
     const had = old === undefined ? [] : shownBy(old);
     const pool = poolOf(service);
     const members = membersOf(this.#world, pool);
-    const hasOneOfPool = had.some((address) => members.includes(address));
+    const hasOneOfPool = had.some((address) => members.includes(address) || poolOf(old) === pool);
     const restrictions = restrictionsAgainst(this.#world, service, pool);
     const gained = shownBy(service).filter((address) => !had.includes(address));
     const isExcused = (restriction: string): boolean =>
