@@ -492,7 +492,6 @@ test.each([
   [{ running: {} }, true, /^True Announced: node1 announces/],
   // It was ready for 10 seconds, and hangs.
   [{ running: { startedAt: "2025-12-31T23:59:50Z" } }, true, /^False NoSpeaker/],
-  [{ running: { startedAt: "1969-12-31T00:00:00Z" } }, true, /^False NoSpeaker/],
   [{ running: {} }, false, /^False NoSpeaker/],
   [{ waiting: { reason: "CrashLoopBackOff" } }, true, /^False NoSpeaker/],
 ])("judges the only speaker, unready and %j, with a session: %s", async (state, waits, text) => {

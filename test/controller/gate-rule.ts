@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
 import { keyOf } from "../../lib/kube/objects.ts";
-import { isOfClass } from "../../lib/reasons/reasons.ts";
 import type { Judgment, PredictedCluster } from "./predicted-cluster.ts";
 import type { TestChange, TestManifest } from "./random-changes.ts";
 
@@ -53,9 +52,9 @@ export async function makeAndCheckRule(
   expect((await cluster.errorsOfDoctor()).filter(isNew)).toEqual([]);
 }
 
-/** A partial repair can uncover the next reason why a Service isn't announced. That's no harm. */
+/** A Service's first BGP session can uncover that one of its IP families has none. */
 function identityOf(error: string): string {
-  return error.replace(/\w+$/, (reason) => (isOfClass(reason, "notAnnounced") ? "" : reason));
+  return error.replace(/NoBgpAddressFamily$/, "NoBgpSession");
 }
 
 function servicesIn(manifests: readonly TestManifest[]): TestManifest[] {
