@@ -43,8 +43,8 @@ export interface AuditedRequest {
 export type TrailLine = { readonly values: Readonly<Record<string, unknown>> } | AuditedRequest;
 
 /**
- * An installation, upgrade, or removal of the chart with these Helm values. `from` and `to` are its
- * start and its end, in Unix milliseconds.
+ * An installation or upgrade of the chart with these Helm values. `from` and `to` are its start and
+ * its end, in Unix milliseconds.
  */
 export interface ReleaseStep {
   readonly from: number;

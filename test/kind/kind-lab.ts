@@ -212,39 +212,29 @@ export class KindLab extends Lab {
     return result.stdout;
   }
 
-  /** Installs or upgrades the chart with these values. Returns when every pod is Ready. */
+  /**
+   * Installs or upgrades the chart with these values. Returns when every pod is Ready. The group's
+   * audit trail begins with the first call, so the group must not uninstall the chart afterwards.
+   */
   override async startHerald({
     values = {},
   }: HeraldOptions & { readonly values?: Readonly<Record<string, unknown>> } = {}): Promise<void> {
-    await this.changeRelease(async () => {
-      await this.helm(
-        [
-          "upgrade",
-          "--install",
-          "herald",
-          join(CHECKOUT, "charts/herald"),
-          "--namespace",
-          HERALD_NAMESPACE,
-          "--create-namespace",
-          "--values",
-          "-",
-        ],
-        { input: JSON.stringify(values) },
-      );
-      await this.waitForHerald();
-    }, values);
-  }
-
-  /**
-   * Runs `change`, which installs, upgrades, or removes the chart, and records when it ran. The
-   * audit trail ignores denied requests during an upgrade, because permissions change then.
-   */
-  async changeRelease(
-    change: () => Promise<unknown>,
-    values: ReleaseStep["values"] = {},
-  ): Promise<void> {
     const from = Date.now();
-    await change();
+    await this.helm(
+      [
+        "upgrade",
+        "--install",
+        "herald",
+        join(CHECKOUT, "charts/herald"),
+        "--namespace",
+        HERALD_NAMESPACE,
+        "--create-namespace",
+        "--values",
+        "-",
+      ],
+      { input: JSON.stringify(values) },
+    );
+    await this.waitForHerald();
     this.#releaseSteps.push({ from, to: Date.now(), values });
   }
 

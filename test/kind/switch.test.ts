@@ -109,9 +109,7 @@ describeOnKind(`${VIP_COUNT} VIPs of MetalLB`, { name: "switch", herald: false }
       await expectMembers(lab);
     });
     expectServed(impact);
-    const undone = await observe("the way back", addresses, () =>
-      lab.changeRelease(() => goBack(guide, "Undo the steps")),
-    );
+    const undone = await observe("the way back", addresses, () => goBack(guide, "Undo the steps"));
     expectServed(undone);
     await guide.run("Remove Herald's conditions");
     assert.equal(await lab.kubectl(["get", "services", "-o=jsonpath={..conditions[*].type}"]), "");
