@@ -106,10 +106,10 @@ function promiseIn({
 
 /**
  * The Services whose free IP the order of events has decided, which the commands say they can't
- * check: those that have traded places in the wait for an IP, and those that took one from another
- * pool while only a part of the change had arrived.
+ * check: those that took one from another pool while only a part of the change had arrived, and
+ * those whose wait for an IP has begun or ended because of that, or because they traded places.
  */
-function decidedByOrder({ change, effects, after }: Trial): Set<string> {
+function decidedByOrder({ change, effects, before, after }: Trial): Set<string> {
   const stated = new Set(
     statementsOf(effects)
       .filter((each) => each.endsWith("is pending"))
@@ -118,15 +118,16 @@ function decidedByOrder({ change, effects, after }: Trial): Set<string> {
   const actual = new Set(
     [...after.services].filter(([, { addresses }]) => addresses.length === 0).map(([key]) => key),
   );
-  const traded = stated.size === actual.size ? stated.symmetricDifference(actual) : [];
-  const early = effects
+  const early = (change.manifests.length > 1 ? effects : [])
     .flatMap((effect) => promiseIn(effect) ?? [])
     .filter(
-      ({ key, names, pool }) =>
-        names.includes("a free") && !actual.has(key) && after.services.get(key)?.pool !== pool,
+      ({ key, names }) =>
+        names.includes("a free") || before.services.get(key)?.addresses.length === 0,
     )
+    .filter(({ key, pool }) => !actual.has(key) && after.services.get(key)?.pool !== pool)
     .map(({ key }) => key);
-  return new Set([...traded, ...(change.manifests.length > 1 ? early : [])]);
+  const isExplained = early.length > 0 || stated.size === actual.size;
+  return new Set([...early, ...(isExplained ? stated.symmetricDifference(actual) : [])]);
 }
 
 function serviceIn(fact: string): string {
