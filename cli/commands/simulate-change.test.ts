@@ -345,6 +345,20 @@ describe("simulate apply", () => {
     expect((await run("delete svc/web")).out).not.toContain("Not checked");
   });
 
+  test("says that the order decides which of two changed Services keeps their IP", async () => {
+    const sharing = { "metallb.io/allow-shared-ip": "key" };
+    const https = { ports: [{ port: 443 }] };
+    const other = stored("b", "10.0.0.1", sharing);
+    const cluster = {
+      pools: [resource("pool", { addresses: ["10.0.0.1/32"] })],
+      services: [stored("a", "10.0.0.1", sharing), { ...other, spec: { ...other.spec, ...https } }],
+    };
+    const objects = [manifest("a"), manifest("b", sharing)];
+    const { out } = await run("apply -f file", objects, cluster);
+    expect(out).toContain(": LosesAddress");
+    expect(out).toMatch(/\nNot checked: .*the order in which the objects arrive/);
+  });
+
   test("it needs the list of Namespaces only if a pool selects by their labels", async () => {
     const client = new FakeKubeClient();
     const list = client.list.bind(client);

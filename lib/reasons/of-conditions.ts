@@ -6,7 +6,7 @@ export const ASSIGNED_REASONS = {
   Assigned: { status: "True", meaning: "The Service has the IPs listed in the message" },
   RequestRefused: {
     status: "True",
-    classes: ["ofRequests", "ofAddresses"],
+    classes: ["dependsOnOrder", "ofRequests", "ofAddresses"],
     meaning:
       "The IP or pool that you requested isn't available, so the Service keeps its current IP. " +
       "Or no pool allows that IP anymore, and the Service loses it after a [grace " +

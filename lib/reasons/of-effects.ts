@@ -12,7 +12,7 @@ export const CHANGE_REASONS = {
   WrongNamespace: { severity: "Error", meaning: "A resource is outside Herald's namespace" },
   LosesAddress: {
     severity: "Error",
-    classes: ["ofAddresses"],
+    classes: ["dependsOnOrder", "ofAddresses"],
     meaning: "A Service loses an IP, and gets no replacement",
   },
   ChangesAddress: {
@@ -87,6 +87,7 @@ export const CHANGE_REASONS = {
   GetsAddress: { severity: "Note", classes: ["dependsOnOrder"], meaning: "A Service gets an IP" },
   GetsAddressBack: {
     severity: "Note",
+    classes: ["dependsOnOrder"],
     meaning: "A Service returns to an IP that it has lost, or had before its deletion",
   },
   ReleasesAddress: {
