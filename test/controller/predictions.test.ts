@@ -8,6 +8,7 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { Effect } from "../../cli/diagnosis/change/effect.ts";
 import { Allocator } from "../../lib/allocator/allocator.ts";
+import { keyOf } from "../../lib/kube/objects.ts";
 import { familyOf } from "../../lib/net/ip-address.ts";
 import { histories } from "../seed.ts";
 import { makeAndCheckRule } from "./gate-rule.ts";
@@ -106,8 +107,8 @@ function promiseIn({
 
 /**
  * The Services whose free IP the order of events has decided, which the commands say they can't
- * check: those that took one from another pool while only a part of the change had arrived, and
- * those whose wait for an IP has begun or ended because of that, or because they traded places.
+ * check: those that took one while only a part of the change had arrived, and those whose wait for
+ * an IP has begun or ended because of that, or because they traded places.
  */
 function decidedByOrder({ change, effects, before, after }: Trial): Set<string> {
   const stated = new Set(
@@ -126,8 +127,26 @@ function decidedByOrder({ change, effects, before, after }: Trial): Set<string> 
     )
     .filter(({ key, pool }) => !actual.has(key) && after.services.get(key)?.pool !== pool)
     .map(({ key }) => key);
-  const isExplained = early.length > 0 || stated.size === actual.size;
+  const lastPool = change.manifests.findLastIndex(({ kind }) => kind === "IPAddressPool");
+  const beforePool = change.manifests.filter((_, index) => index < lastPool).map(keyOf);
+  const isExplained =
+    early.length > 0 ||
+    stated.size === actual.size ||
+    beforePool.some((key) => stated.has(key) && !actual.has(key));
   return new Set([...early, ...(isExplained ? stated.symmetricDifference(actual) : [])]);
+}
+
+/** An IP that several changed Services share, and that the effects take from only some of them. */
+function contestedAddress({ change, effects, before }: Trial): string | undefined {
+  const held = change.manifests
+    .filter(({ kind }) => kind === "Service" && change.verb === "apply")
+    .map(keyOf)
+    .flatMap((key) => (before.services.get(key)?.addresses ?? []).map((ip) => ({ key, ip })));
+  const stated = statementsOf(effects);
+  const isLost = ({ key, ip }: (typeof held)[number]): boolean =>
+    stated.includes(`${key} loses ${ip}`);
+  const kept = held.filter((each) => !isLost(each)).map(({ ip }) => ip);
+  return held.find((each) => isLost(each) && kept.includes(each.ip))?.ip;
 }
 
 function serviceIn(fact: string): string {
@@ -143,6 +162,12 @@ function expectSame(trial: Trial): void {
   if (effects.some(isRace)) {
     // Of two changed resources, the one that arrives first wins their conflict.
     expect(after.invalid.size).toBeGreaterThan(0);
+    return;
+  }
+  const contested = contestedAddress(trial);
+  if (contested !== undefined) {
+    // The Service whose change arrives when the two can no longer share the IP is the one to leave.
+    expect(factsOf(before, after)).toContainEqual(expect.stringMatching(` loses ${contested}$`));
     return;
   }
   const decided = decidedByOrder(trial);
