@@ -38,6 +38,7 @@ const IN_LAN = /^(10\.0\.0\.|fd00::)/;
 export interface Judgment {
   readonly code: unknown;
   readonly effects: readonly Effect[];
+  readonly notChecked: readonly string[];
 }
 
 /** What clients get from a Service of type LoadBalancer. */
@@ -97,7 +98,8 @@ export class PredictedCluster {
     const change = JSON.stringify({ apiVersion: "v1", kind: "List", items: manifests });
     const { code, out, err } = await this.#run(`simulate ${verb} -f change${flags}`, { change });
     if (err !== "") throw new Error(err);
-    return { code, effects: JSON.parse(out).effects };
+    const { effects, notChecked } = JSON.parse(out);
+    return { code, effects, notChecked };
   }
 
   /** The errors of the cluster that `doctor` goes by, each as "KIND NAME REASON". */

@@ -29,6 +29,8 @@ type Predict = (cluster: PredictedCluster, change: TestChange) => Promise<Judgme
 interface Trial {
   readonly change: TestChange;
   readonly effects: readonly Effect[];
+  /** Whether the command has said that it can't check the order in which the objects arrive. */
+  readonly isOrderOpen: boolean;
   readonly before: ActualState;
   readonly after: ActualState;
 }
@@ -106,11 +108,11 @@ function promiseIn({
 }
 
 /**
- * The Services whose free IP the order of events has decided, which the commands say they can't
- * check: those that took one while only a part of the change had arrived, and those whose wait for
- * an IP has begun or ended because of that, or because they traded places.
+ * The Services whose free IP the order of events has decided: those that have traded places in the
+ * wait for an IP, those that took one early, and one more waiting Service for each of those.
  */
-function decidedByOrder({ change, effects, before, after }: Trial): Set<string> {
+function decidedByOrder(trial: Trial): Set<string> {
+  const { effects, after, isOrderOpen } = trial;
   const stated = new Set(
     statementsOf(effects)
       .filter((each) => each.endsWith("is pending"))
@@ -119,34 +121,43 @@ function decidedByOrder({ change, effects, before, after }: Trial): Set<string> 
   const actual = new Set(
     [...after.services].filter(([, { addresses }]) => addresses.length === 0).map(([key]) => key),
   );
-  const early = (change.manifests.length > 1 ? effects : [])
-    .flatMap((effect) => promiseIn(effect) ?? [])
-    .filter(
-      ({ key, names }) =>
-        names.includes("a free") || before.services.get(key)?.addresses.length === 0,
-    )
-    .filter(({ key, pool }) => !actual.has(key) && after.services.get(key)?.pool !== pool)
-    .map(({ key }) => key);
-  const lastPool = change.manifests.findLastIndex(({ kind }) => kind === "IPAddressPool");
-  const beforePool = change.manifests.filter((_, index) => index < lastPool).map(keyOf);
-  const isExplained =
-    early.length > 0 ||
-    stated.size === actual.size ||
-    beforePool.some((key) => stated.has(key) && !actual.has(key));
-  return new Set([...early, ...(isExplained ? stated.symmetricDifference(actual) : [])]);
+  const early = new Set(isOrderOpen ? tookEarly(trial, stated) : []).difference(actual);
+  const others = stated.symmetricDifference(actual).difference(early);
+  return stated.size === actual.size || others.size <= early.size ? early.union(others) : early;
 }
 
-/** An IP that several changed Services share, and that the effects take from only some of them. */
-function contestedAddress({ change, effects, before }: Trial): string | undefined {
-  const held = change.manifests
-    .filter(({ kind }) => kind === "Service" && change.verb === "apply")
-    .map(keyOf)
-    .flatMap((key) => (before.services.get(key)?.addresses ?? []).map((ip) => ({ key, ip })));
-  const stated = statementsOf(effects);
-  const isLost = ({ key, ip }: (typeof held)[number]): boolean =>
-    stated.includes(`${key} loses ${ip}`);
-  const kept = held.filter((each) => !isLost(each)).map(({ ip }) => ip);
-  return held.find((each) => isLost(each) && kept.includes(each.ip))?.ip;
+/** The Services that may have taken a free IP while only a part of the change had arrived. */
+function tookEarly({ change, effects, before, after }: Trial, pending: Set<string>): string[] {
+  const fromOtherPool = effects
+    .flatMap((effect) => promiseIn(effect) ?? [])
+    .filter(({ key, names, pool }) => {
+      const { addresses, pool: actualPool } = after.services.get(key) ?? NOTHING;
+      const hasWaited = before.services.get(key)?.addresses.length === 0;
+      const hasOtherIp = !addresses.some((ip) => names.match(IP)?.includes(ip));
+      return actualPool !== pool && (names.includes("a free") || (hasWaited && hasOtherIp));
+    });
+  const precedesItsPool = (key: string): boolean => {
+    const index = change.manifests.findIndex((each) => keyOf(each) === key);
+    const pool = after.services.get(key)?.pool;
+    const later = index === -1 ? [] : change.manifests.slice(index);
+    return later.some(({ kind, metadata }) => kind === "IPAddressPool" && metadata.name === pool);
+  };
+  return [...fromOtherPool.map(({ key }) => key), ...[...pending].filter(precedesItsPool)];
+}
+
+/**
+ * The changed Services that have shared an IP, if the command takes it from one of them against its
+ * will, but another one has left instead.
+ */
+function swappedSharers({ change, effects, before, after, isOrderOpen }: Trial): string[] {
+  const changed = isOrderOpen ? change.manifests.map(keyOf) : [];
+  const holders = ({ services }: ActualState, ip: string): string[] =>
+    changed.filter((key) => services.get(key)?.addresses.includes(ip));
+  return statementsOf(effects.filter(({ severity }) => severity === "error")).flatMap((fact) => {
+    const ip = / loses (\S+)$/.exec(fact)?.[1] ?? "";
+    const [former, present] = [holders(before, ip), holders(after, ip)];
+    return present.includes(serviceIn(fact)) && present.length < former.length ? former : [];
+  });
 }
 
 function serviceIn(fact: string): string {
@@ -164,22 +175,16 @@ function expectSame(trial: Trial): void {
     expect(after.invalid.size).toBeGreaterThan(0);
     return;
   }
-  const contested = contestedAddress(trial);
-  if (contested !== undefined) {
-    // The Service whose change arrives when the two can no longer share the IP is the one to leave.
-    expect(factsOf(before, after)).toContainEqual(expect.stringMatching(` loses ${contested}$`));
-    return;
-  }
   const decided = decidedByOrder(trial);
   // An IP that one of those hasn't taken can fulfill the request of another Service.
   const requesters = effects
     .filter(({ reason }) => reason === "RequestRefused" && decided.size > 0)
     .map(({ subject }) => `${subject.namespace}/${subject.name}`)
     .filter((key) => after.services.get(key)?.isGranted === true);
-  const uncertain = decided.union(new Set(requesters));
+  const mayLose = new Set([...requesters, ...swappedSharers(trial)]);
+  const uncertain = decided.union(mayLose);
   const isCertain = (fact: string): boolean =>
-    !uncertain.has(serviceIn(fact)) ||
-    (/ loses [\df]/.test(fact) && !requesters.includes(serviceIn(fact)));
+    !uncertain.has(serviceIn(fact)) || (/ loses [\df]/.test(fact) && !mayLose.has(serviceIn(fact)));
   expect(new Set(statementsOf(effects).filter(isCertain))).toEqual(
     new Set(factsOf(before, after).filter(isCertain)),
   );
@@ -209,9 +214,10 @@ async function check(
       await cluster.deleteInvalid();
       const before = cluster.actual();
       const judgment = await predict(cluster, change);
-      const { effects } = judgment;
+      const { effects, notChecked } = judgment;
+      const isOrderOpen = notChecked.some((each) => each.includes("the order"));
       await makeAndCheckRule(cluster, change, judgment);
-      expectSame({ change, effects, before, after: cluster.actual() });
+      expectSame({ change, effects, isOrderOpen, before, after: cluster.actual() });
       reasons.push(...effects.map(({ reason }) => reason));
     }
   } finally {
