@@ -8,13 +8,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { renderedObjects } from "./chart/objects.ts";
-import {
-  comparePermissions,
-  withoutDuplicates,
-  type Exemption,
-  permissionsOf,
-} from "./chart/permissions.ts";
-import { type AuditedRequest, TRAIL_FOLDER, type TrailLine } from "./kind/audit-trail.ts";
+import { comparePermissions, type Exemption, permissionsOf } from "./chart/permissions.ts";
+import { type AuditedRequest, TRAIL_FOLDER } from "./kind/audit-trail.ts";
 
 /** Permissions that no test needs, with the reason to have them. */
 const EXEMPTIONS: readonly Exemption[] = [];
@@ -27,15 +22,8 @@ test("the chart has the permissions that Herald needs, and no others", () => {
     (name) => !ran.includes(name),
   );
   expect(absent, "groups of tests on kind that didn't run: run 'make test-e2e'").toEqual([]);
-  const lines = ran.flatMap(linesOf);
-  const requests = lines.filter((line): line is AuditedRequest => !("values" in line));
-  const used = lines.flatMap((line) => ("values" in line ? [line.values] : []));
-  const variants = [...new Set([{}, ...used].map((values) => JSON.stringify(values)))];
-  const permissions = withoutDuplicates(
-    variants.flatMap((values) =>
-      permissionsOf(renderedObjects({ values, namespace: HERALD_NAMESPACE })),
-    ),
-  );
+  const requests = ran.flatMap(requestsOf);
+  const permissions = permissionsOf(renderedObjects({ namespace: HERALD_NAMESPACE }));
   expect(
     comparePermissions({ permissions, requests, home: HERALD_NAMESPACE, exemptions: EXEMPTIONS }),
   ).toEqual({
@@ -45,11 +33,11 @@ test("the chart has the permissions that Herald needs, and no others", () => {
   });
 });
 
-function linesOf(name: string): TrailLine[] {
+function requestsOf(name: string): AuditedRequest[] {
   return readFileSync(join(TRAIL_FOLDER, `${name}.jsonl`), "utf8")
     .split("\n")
     .filter((line) => line !== "")
-    .map((line) => JSON.parse(line) as TrailLine);
+    .map((line) => JSON.parse(line) as AuditedRequest);
 }
 
 /** Returns the name of each `describeOnKind` group in a directory. Each saves its audit log. */

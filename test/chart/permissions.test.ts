@@ -6,7 +6,6 @@ import { renderedObjects, type Rendered, type Rule } from "./objects.ts";
 import {
   comparePermissions,
   describePermission,
-  withoutDuplicates,
   type Permission,
   permissionsOf,
 } from "./permissions.ts";
@@ -103,10 +102,7 @@ describe("permissions that objects give", () => {
   });
 
   test("count once, whichever role gives them", () => {
-    assert.equal(
-      withoutDuplicates([...permissionsOf(OBJECTS), ...permissionsOf(OBJECTS)]).length,
-      permissionsOf(OBJECTS).length,
-    );
+    assert.deepEqual(permissionsOf([...OBJECTS, ...OBJECTS]), permissionsOf(OBJECTS));
   });
 
   test("need the role that is bound", () => {

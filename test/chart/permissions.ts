@@ -96,8 +96,8 @@ function expand(
   );
 }
 
-/** Removes repeated permissions, such as those from several renderings of the chart. */
-export function withoutDuplicates(permissions: readonly Permission[]): Permission[] {
+/** Removes the permissions that several roles repeat. */
+function withoutDuplicates(permissions: readonly Permission[]): Permission[] {
   return [
     ...new Map(
       permissions.map((permission) => [describePermission(permission), permission]),

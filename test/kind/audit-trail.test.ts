@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, test } from "vitest";
-import { type AuditedRequest, type ReleaseStep, auditedRequests } from "./audit-trail.ts";
+import { type AuditedRequest, auditedRequests } from "./audit-trail.ts";
 
 const SECOND = 1000;
-const INSTALLED: readonly ReleaseStep[] = [{ from: 1 * SECOND, to: 2 * SECOND, values: {} }];
+const INSTALLED = 1 * SECOND;
 
 interface Options {
   readonly at?: number;
@@ -90,18 +90,8 @@ describe("what Herald asked for, from an audit log", () => {
     assert.deepEqual(await auditedRequests([asked], INSTALLED), []);
   });
 
-  test.each([
-    ["before the installation", 0.5, 200, false],
-    ["denied during the installation", 1.5, 403, true],
-    ["denied after it", 3, 403, true],
-    ["denied during an upgrade", 4.5, 403, false],
-    ["allowed during an upgrade", 4.5, 200, true],
-    ["denied after the upgrade", 6, 403, true],
-  ])("treats a request %s as it should", async (_, at, code, isTold) => {
-    const steps = [...INSTALLED, { from: 4 * SECOND, to: 5 * SECOND, values: {} }];
-    assert.deepEqual(
-      await auditedRequests([line({ at, code })], steps),
-      isTold ? [{ ...LISTED, code }] : [],
-    );
+  test("leaves out requests before the installation, but not the denied ones after it", async () => {
+    const log = [line({ at: 0.5 }), line({ at: 1.5, code: 403 })];
+    assert.deepEqual(await auditedRequests(log, INSTALLED), [{ ...LISTED, code: 403 }]);
   });
 });

@@ -11,11 +11,9 @@ import { CHECKOUT } from "../../lab/programs.ts";
 
 /**
  * The directory of the audit trails. Each group of tests writes one file `NAME.jsonl`, with one
- * `TrailLine` per line. `make test-e2e` empties the directory when it starts.
+ * request per line. `make test-e2e` empties the directory when it starts.
  */
 export const TRAIL_FOLDER = join(CHECKOUT, "test-results/audit");
-
-const HTTP_FORBIDDEN = 403;
 
 /**
  * A request that one of Herald's ServiceAccounts sent to the API server. It has either a
@@ -36,22 +34,6 @@ export interface AuditedRequest {
   readonly code: number;
 }
 
-/**
- * A line of an audit trail: either the Helm values that a test installed the chart with, or a
- * request of Herald.
- */
-export type TrailLine = { readonly values: Readonly<Record<string, unknown>> } | AuditedRequest;
-
-/**
- * An installation or upgrade of the chart with these Helm values. `from` and `to` are its start and
- * its end, in Unix milliseconds.
- */
-export interface ReleaseStep {
-  readonly from: number;
-  readonly to: number;
-  readonly values: Readonly<Record<string, unknown>>;
-}
-
 /** The fields of an event of audit.k8s.io/v1 that we read. */
 interface AuditEvent {
   readonly stage: string;
@@ -70,19 +52,17 @@ interface AuditEvent {
 }
 
 /**
- * Returns Herald's requests in an audit log since the chart's installation, which is the first of
- * `steps`, without duplicates. It omits requests that were denied during a later step, because
- * permissions change then.
+ * Returns Herald's requests in an audit log, without duplicates.
  *
  * @param log the lines of the audit log, each with one event as JSON
+ * @param since the start of the chart's installation, in Unix milliseconds
  */
 export async function auditedRequests(
   log: Iterable<string> | AsyncIterable<string>,
-  steps: readonly ReleaseStep[],
+  since: number,
 ): Promise<AuditedRequest[]> {
   const prefix = `system:serviceaccount:${HERALD_NAMESPACE}:`;
   const found = new Map<string, AuditedRequest>();
-  const [first, ...upgrades] = steps;
   for await (const line of log) {
     // Parsing takes time, and most lines are about other users, so skip those first.
     if (!line.includes(prefix)) continue;
@@ -92,15 +72,8 @@ export async function auditedRequests(
     // Denied dry runs are expected: the controller sends one to check that its admission policy
     // refuses it.
     if (event.requestURI.includes("dryRun=")) continue;
+    if (Date.parse(event.requestReceivedTimestamp) < since) continue;
     const request = requestOf(event, event.user.username.slice(prefix.length));
-    const at = Date.parse(event.requestReceivedTimestamp);
-    if (first === undefined || at < first.from) continue;
-    if (
-      request.code === HTTP_FORBIDDEN &&
-      upgrades.some(({ from, to }) => from <= at && at <= to)
-    ) {
-      continue;
-    }
     found.set(JSON.stringify(request), request);
   }
   return [...found.values()];
@@ -113,15 +86,13 @@ export async function auditedRequests(
 export async function writeTrail(
   name: string,
   auditLogs: readonly string[],
-  steps: readonly ReleaseStep[],
+  since: number,
 ): Promise<void> {
-  const requests = await auditedRequests(linesOf(auditLogs), steps);
+  const requests = await auditedRequests(linesOf(auditLogs), since);
   mkdirSync(TRAIL_FOLDER, { recursive: true });
   writeFileSync(
     join(TRAIL_FOLDER, `${name}.jsonl`),
-    [...steps.map(({ values }) => ({ values })), ...requests]
-      .map((line: TrailLine) => `${JSON.stringify(line)}\n`)
-      .join(""),
+    requests.map((request) => `${JSON.stringify(request)}\n`).join(""),
   );
 }
 

@@ -9,7 +9,7 @@ import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { CLIENT, type CommandOptions, type CommandResult, Lab } from "../../lab/lab.ts";
 import { pause } from "../../lab/poll.ts";
 import { CHECKOUT, programPath } from "../../lab/programs.ts";
-import { type ReleaseStep, writeTrail } from "./audit-trail.ts";
+import { writeTrail } from "./audit-trail.ts";
 import { EXCLUSION_LABEL, auditLog, createNodes, promoteWorkers } from "./cluster/create.ts";
 import { NAME, NODES, addressOf, docker, kind, run } from "./cluster/docker.ts";
 import { KindHosts } from "./cluster/hosts.ts";
@@ -30,7 +30,7 @@ const ELECTION = { errors: /etcdserver: (leader changed|request timed out)/, ret
 export class KindLab extends Lab {
   override readonly bridge = NAME;
   readonly #cluster: KindHosts;
-  readonly #releaseSteps: ReleaseStep[] = [];
+  #installedAt: number | undefined;
 
   private constructor(cluster: KindHosts) {
     super(cluster);
@@ -219,7 +219,7 @@ export class KindLab extends Lab {
   override async startHerald({
     values = {},
   }: HeraldOptions & { readonly values?: Readonly<Record<string, unknown>> } = {}): Promise<void> {
-    const from = Date.now();
+    this.#installedAt ??= Date.now();
     await this.helm(
       [
         "upgrade",
@@ -235,7 +235,6 @@ export class KindLab extends Lab {
       { input: JSON.stringify(values) },
     );
     await this.waitForHerald();
-    this.#releaseSteps.push({ from, to: Date.now(), values });
   }
 
   /** Waits until the Deployments and DaemonSets of Herald's namespace are rolled out and Ready. */
@@ -283,7 +282,7 @@ export class KindLab extends Lab {
    */
   async keepTrail(name: string): Promise<void> {
     const logs = NODES.map((node) => auditLog(this.#cluster.folder, node));
-    await writeTrail(name, logs, this.#releaseSteps);
+    await writeTrail(name, logs, this.#installedAt ?? Date.now());
   }
 
   /** Saves an administrator's token, for reading metrics. */
