@@ -98,8 +98,13 @@ export function parseBgp(
     previous: previous?.bfdProfiles,
     read: readBfdProfile,
   });
+  const hasConflict = (labels: Labels = {}): boolean =>
+    parseBgp(resourcesForNode(resources, labels), [labels]).errors.some((each) => each.isConflict);
   const hasSpread: ParseContext["hasSpread"] = ({ nodeSelectors: own }) =>
-    relabeled.some(({ before, after }) => matchesAny(own, after) && !matchesAny(own, before));
+    relabeled.some(
+      ({ before, after }) =>
+        matchesAny(own, after) && !matchesAny(own, before) && hasConflict(after),
+    );
   const context = { resources, shareANode: nodeOverlapOf(nodes), previous, hasSpread };
   const advertisements = checkAdvertisements(context, communityNames);
   const peers = checkPeers(context, profiles.valid);

@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
+import type { Labels } from "../../config/config.ts";
 import { parseCluster } from "./parse-cluster.ts";
 import { node, resource, snapshotWith } from "./snapshot-fake.ts";
+import type { Snapshot } from "./snapshot.ts";
 
 test.each([
   ["bgpPeers", { peerAddress: "10.0.0.254", myASN: 1, peerASN: 1 }, {}],
@@ -14,4 +16,18 @@ test.each([
   const nodes = [node("node1", { rack: "left" })];
   const { parts } = parseCluster(snapshotWith({ ...objects, nodes }), { previous });
   expect([previous.parts.errors, parts.errors]).toMatchObject([[], [{ name: "a" }]]);
+});
+
+test("the winner of that conflict stays when it spreads to a node without the loser", () => {
+  const bgpAdvertisements = ["a", "b"].map((name, localPref) =>
+    resource(name, { localPref, nodeSelectors: [{ matchLabels: { [name]: "" } }] }),
+  );
+  const withLabels = (...labels: Labels[]): Snapshot =>
+    snapshotWith({ bgpAdvertisements, nodes: labels.map((each, at) => node(`node${at}`, each)) });
+  const start = parseCluster(withLabels({ b: "" }, {}), {});
+  const between = parseCluster(withLabels({ a: "", b: "" }, {}), { previous: start });
+  for (const previous of [start, between]) {
+    const { parts } = parseCluster(withLabels({ a: "", b: "" }, { b: "" }), { previous });
+    expect(parts.errors).toMatchObject([{ name: "a" }]);
+  }
 });
