@@ -4,6 +4,7 @@
  * rule that a pipeline relies on, with commits that have typing mistakes.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { Effect } from "../../cli/diagnosis/change/effect.ts";
@@ -113,6 +114,7 @@ function promiseIn({
  */
 function decidedByOrder(trial: Trial): Set<string> {
   const { effects, after, isOrderOpen } = trial;
+  if (!isOrderOpen) return new Set();
   const stated = new Set(
     statementsOf(effects)
       .filter((each) => each.endsWith("is pending"))
@@ -121,20 +123,28 @@ function decidedByOrder(trial: Trial): Set<string> {
   const actual = new Set(
     [...after.services].filter(([, { addresses }]) => addresses.length === 0).map(([key]) => key),
   );
-  const early = new Set(isOrderOpen ? tookEarly(trial, stated) : []).difference(actual);
+  const early = new Set(tookEarly(trial, stated)).difference(actual);
   const others = stated.symmetricDifference(actual).difference(early);
   return stated.size === actual.size || others.size <= early.size ? early.union(others) : early;
 }
 
 /** The Services that may have taken a free IP while only a part of the change had arrived. */
 function tookEarly({ change, effects, before, after }: Trial, pending: Set<string>): string[] {
+  const changesPools = change.manifests.some(({ kind }) => /IPAddressPool|Namespace/.test(kind));
+  const movers = [...before.services.keys(), ...after.services.keys()].filter(
+    (key) =>
+      !isDeepStrictEqual(before.services.get(key)?.addresses, after.services.get(key)?.addresses),
+  );
   const fromOtherPool = effects
     .flatMap((effect) => promiseIn(effect) ?? [])
     .filter(({ key, names, pool }) => {
       const { addresses, pool: actualPool } = after.services.get(key) ?? NOTHING;
       const hasWaited = before.services.get(key)?.addresses.length === 0;
       const hasOtherIp = !addresses.some((ip) => names.match(IP)?.includes(ip));
-      return actualPool !== pool && (names.includes("a free") || (hasWaited && hasOtherIp));
+      const hasRival = changesPools || movers.some((each) => each !== key);
+      return (
+        hasRival && actualPool !== pool && (names.includes("a free") || (hasWaited && hasOtherIp))
+      );
     });
   const precedesItsPool = (key: string): boolean => {
     const index = change.manifests.findIndex((each) => keyOf(each) === key);
@@ -146,14 +156,14 @@ function tookEarly({ change, effects, before, after }: Trial, pending: Set<strin
 }
 
 /**
- * The changed Services that have shared an IP, if the command takes it from one of them against its
- * will, but another one has left instead.
+ * The changed Services that have shared an IP, if the command doesn't pass the loss of one of them,
+ * but another one has left instead.
  */
 function swappedSharers({ change, effects, before, after, isOrderOpen }: Trial): string[] {
   const changed = isOrderOpen ? change.manifests.map(keyOf) : [];
   const holders = ({ services }: ActualState, ip: string): string[] =>
     changed.filter((key) => services.get(key)?.addresses.includes(ip));
-  return statementsOf(effects.filter(({ severity }) => severity === "error")).flatMap((fact) => {
+  return statementsOf(effects.filter(({ severity }) => severity !== "note")).flatMap((fact) => {
     const ip = / loses (\S+)$/.exec(fact)?.[1] ?? "";
     const [former, present] = [holders(before, ip), holders(after, ip)];
     return present.includes(serviceIn(fact)) && present.length < former.length ? former : [];
@@ -167,9 +177,12 @@ function serviceIn(fact: string): string {
 /** Expects that the effects state all facts and no others, and that their promises are kept. */
 function expectSame(trial: Trial): void {
   const { change, effects, before, after } = trial;
-  const isRace = ({ reason, subject }: Effect): boolean =>
+  const isRace = ({ reason, subject, message }: Effect): boolean =>
     reason === "Conflict" &&
-    change.manifests.filter(({ kind }) => kind === subject.kind).length > 1;
+    change.manifests.some(
+      ({ kind, metadata: { name } }) =>
+        kind === subject.kind && name !== subject.name && message.includes(`"${name}"`),
+    );
   if (effects.some(isRace)) {
     // Of two changed resources, the one that arrives first wins their conflict.
     expect(after.invalid.size).toBeGreaterThan(0);
