@@ -152,6 +152,22 @@ describe("simulate apply", () => {
     expect(out).not.toContain("10.1.0.7");
   });
 
+  const KEY = { "metallb.io/allow-shared-ip": "key" };
+  const HTTPS = { ports: [{ name: "http", port: 443, targetPort: 80 }] };
+  test.each<[string, object, number]>([
+    ["stays as it is", manifest("web", KEY), 0],
+    ["drops its key too", manifest("web"), 2],
+    ["takes its port", manifest("web", KEY, HTTPS), 2],
+  ])("a Service gets a new sharing key, and the other on its IP %s", async (_, other, code) => {
+    const db = stored("db", "10.0.0.1", KEY);
+    const services = [stored("web", "10.0.0.1", KEY), { ...db, spec: { ...db.spec, ...HTTPS } }];
+    const objects = [other, manifest("db", { "metallb.io/allow-shared-ip": "new" }, HTTPS)];
+    expect(await judge("apply -f file", objects, { services })).toEqual([
+      code,
+      expect.stringMatching(code === 0 ? /^note db ChangesAddress/ : /^unknown .* ChangesAddress/),
+    ]);
+  });
+
   test("the broadcast address of a node's subnet is an error, also in a new pool", async () => {
     const interfaces = [{ name: "eth0", addresses: ["10.0.0.11/23"] }];
     const speakerStatuses = [speakerStatus("node1", { interfaces })];

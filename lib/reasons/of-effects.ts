@@ -18,7 +18,9 @@ export const CHANGE_REASONS = {
   ChangesAddress: {
     severity: "Error",
     classes: ["dependsOnOrder", "ofAddresses"],
-    meaning: "A Service gets another IP. It's a note if the Service's own manifest asks for that",
+    meaning:
+      "A Service gets another IP. It's a note if its own manifest asks for that, and unknown if " +
+      "a Service that shares the IP can lose it instead",
   },
   StaysPending: {
     severity: "Error",

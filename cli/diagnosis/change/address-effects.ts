@@ -1,5 +1,7 @@
 /** Compares the IPs of a Service in two outcomes. */
 
+import { isDeepStrictEqual } from "node:util";
+import type { SharingConfig } from "../../../lib/allocator/sharing.ts";
 import { familyOf, formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { Reason } from "../../../lib/reasons/reasons.ts";
 import { listOf } from "../../../lib/wording.ts";
@@ -15,14 +17,17 @@ export interface ComparedService {
   readonly after: AssignedService;
 }
 
+/** The outcomes without and with a change. */
+export type ComparedOutcomes = Readonly<Record<"before" | "after", ClusterOutcome>>;
+
 /** What the change does to the IPs of a Service. Undefined if it does nothing. */
 export function addressEffect(
   service: ComparedService,
-  formerOutcome: ClusterOutcome,
+  outcomes: ComparedOutcomes,
 ): ServiceEffect | undefined {
   const { before, after } = service;
   const lost = heldBy(before).filter((address) => !after.addresses.includes(address));
-  if (lost.length > 0) return lossEffect(lost, service, formerOutcome);
+  if (lost.length > 0) return lossEffect(lost, service, outcomes);
   if (after.unmet !== undefined) return refusalEffect(after.unmet.message, service);
   const familiesOf = (each: AssignedService | undefined): string =>
     (each?.addresses ?? []).map(familyOf).sort().join();
@@ -56,20 +61,29 @@ export function describeAddresses({ addresses, chosen, pool }: AssignedService):
 function lossEffect(
   lost: readonly string[],
   service: ComparedService,
-  formerOutcome: ClusterOutcome,
+  outcomes: ComparedOutcomes,
 ): ServiceEffect {
-  const { after } = service;
+  const { before, after } = service;
   const what = `Would lose ${listOf(lost)}, and have ${describeAddresses(after)}.`;
   const isReturn = (address: string): boolean =>
     after.former.some(
       (each) => familyOf(each) === familyOf(address) && after.addresses.includes(each),
     );
   if (lost.every(isReturn)) return note("GetsAddressBack", `${what} It had that before.`);
-  if (
-    after.unmet === undefined &&
-    lost.every((each) => asksToLeave(each, service, formerOutcome))
-  ) {
-    return note("ChangesAddress", `${what} Its own manifest asks for that.`);
+  const unasked = lost.filter((each) => !asksToLeave(each, service));
+  const hasNewKey = sharingOf(before)?.key !== sharingOf(after)?.key;
+  const isShared = (address: string): boolean =>
+    outcomes.before.allocator.servicesOn(parseIpAddress(address)).size > 1;
+  if (after.unmet === undefined && unasked.every((each) => hasNewKey && isShared(each))) {
+    const asked = note("ChangesAddress", `${what} Its own manifest asks for that.`);
+    const rival = unasked.length > 0 ? changedSharer(unasked, outcomes) : undefined;
+    if (rival === undefined) return asked;
+    return {
+      ...asked,
+      severity: "unknown",
+      message: `${what} But ${rival} shares that IP and changes too, so it can lose the IP instead.`,
+      nextStep: "Change one of these Services at a time.",
+    };
   }
   const reasons = lost.flatMap((address) => after.whyLost.get(address) ?? []).slice(0, 1);
   const why = new Set([...reasons, ...(after.unmet === undefined ? [] : [after.unmet.message])]);
@@ -84,14 +98,10 @@ function lossEffect(
   };
 }
 
-/** Whether a change of the Service's own request rules the address out. */
-function asksToLeave(
-  text: string,
-  { before, after }: ComparedService,
-  { allocator }: ClusterOutcome,
-): boolean {
+/** Whether a change of the Service's own request rules the address out, whoever shares it. */
+function asksToLeave(text: string, { before, after }: ComparedService): boolean {
   if (after.parsed.kind !== "wanted") return false;
-  const { families, addresses, pool, sharing } = after.parsed.request;
+  const { families, addresses, pool } = after.parsed.request;
   const former = before?.parsed.kind === "wanted" ? before.parsed.request : undefined;
   const address = parseIpAddress(text);
   const requested = addresses.find(({ family }) => family === address.family);
@@ -99,8 +109,25 @@ function asksToLeave(
   if (requested !== undefined) {
     return !(former?.addresses ?? []).map(formatIpAddress).includes(formatIpAddress(requested));
   }
-  if (pool !== undefined && pool !== former?.pool && pool !== before?.pool) return true;
-  return sharing?.key !== former?.sharing?.key && allocator.servicesOn(address).size > 1;
+  return pool !== undefined && pool !== former?.pool && pool !== before?.pool;
+}
+
+/** A Service that keeps one of these IPs, although its terms for sharing it change. */
+function changedSharer(
+  ips: readonly string[],
+  { before, after }: ComparedOutcomes,
+): string | undefined {
+  return after.services
+    .entries()
+    .find(
+      ([key, service]) =>
+        heldBy(service).some((each) => ips.includes(each)) &&
+        !isDeepStrictEqual(sharingOf(before.services.get(key)), sharingOf(service)),
+    )?.[0];
+}
+
+function sharingOf(service: AssignedService | undefined): SharingConfig | undefined {
+  return service?.parsed.kind === "wanted" ? service.parsed.request.sharing : undefined;
 }
 
 function refusalEffect(why: string, { before, after }: ComparedService): ServiceEffect {

@@ -10,21 +10,19 @@ import { familyOf } from "../../../lib/net/ip-address.ts";
 import { isOfClass } from "../../../lib/reasons/reasons.ts";
 import { listOf } from "../../../lib/wording.ts";
 import { lossOf, type Outcomes } from "../serving/outcomes.ts";
-import { addressEffect, heldBy, type ServiceEffect } from "./address-effects.ts";
 import {
-  type AssignedService,
-  classOf,
-  type ClusterOutcome,
-  withoutAddresses,
-} from "./cluster-outcome.ts";
+  addressEffect,
+  type ComparedOutcomes,
+  heldBy,
+  type ServiceEffect,
+} from "./address-effects.ts";
+import { type AssignedService, classOf, withoutAddresses } from "./cluster-outcome.ts";
 import { bySeverity, type Effect } from "./effect.ts";
 import { newProblems } from "./new-problems.ts";
 import { resourceEffects, UNKNOWN_NAME } from "./resource-effects.ts";
 
-/** The outcomes without and with a change. */
-export interface Comparison {
-  readonly before: ClusterOutcome;
-  readonly after: ClusterOutcome;
+/** The outcomes of a change, and what else their comparison needs. */
+export interface Comparison extends ComparedOutcomes {
   /** The Services ("namespace/name") that the change deletes by name. */
   readonly deleted: ReadonlySet<string>;
   /** The new Services that take the place of a deleted one. */
@@ -52,7 +50,8 @@ export function compareOutcomes(comparison: Comparison): Effect[] {
               releaseEffect(former, isAskedFor),
           ]
         : [
-            classEffect(key, comparison) ?? addressEffect({ before: former, after: next }, before),
+            classEffect(key, comparison) ??
+              addressEffect({ before: former, after: next }, comparison),
             trafficEffect(next, comparison) ?? modeEffect(key, comparison, hasUnknownName),
           ];
     const subject = { kind: "Service", ...splitKey(key) };
