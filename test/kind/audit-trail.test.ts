@@ -90,7 +90,7 @@ describe("what Herald asked for, from an audit log", () => {
     assert.deepEqual(await auditedRequests([asked], INSTALLED), []);
   });
 
-  test("leaves out requests before the installation, but not the denied ones after it", async () => {
+  test("leaves out requests before the installation, but not denied ones after it", async () => {
     const log = [line({ at: 0.5 }), line({ at: 1.5, code: 403 })];
     assert.deepEqual(await auditedRequests(log, INSTALLED), [{ ...LISTED, code: 403 }]);
   });

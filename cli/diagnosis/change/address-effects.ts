@@ -81,7 +81,7 @@ function lossEffect(
     return {
       ...asked,
       severity: "unknown",
-      message: `${what} But ${rival} shares that IP and changes too, so it can lose the IP instead.`,
+      message: `${what} But ${rival} changes too, and can lose the shared IP instead.`,
       nextStep: "Change one of these Services at a time.",
     };
   }
