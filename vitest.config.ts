@@ -8,7 +8,7 @@ import { PATIENCE_MS } from "./test/patience.ts";
  *
  * - `make test` runs `lab-main` and `unit`.
  * - `make test-e2e` runs `situations`, `reports`, `lab`, `readme`, `kind`, `rights`, and `slow`.
- * - `make soak` runs `rare-setups`.
+ * - `make soak` runs `rare-cases` and `rare-switches`.
  */
 const FILES = {
   /** Assignment, ARP, NDP, failover, and BGP with real packets. */
@@ -22,12 +22,18 @@ const FILES = {
   situations: ["test/lab/situations/situations.test.ts"],
   /** It runs alone, because it keeps two cores busy, and judges by seconds. */
   reports: ["test/lab/reports/reports-over-time.test.ts"],
-  /** An emulated kernel, unusual flags, and the lab's own commands. They need much CPU time. */
-  "rare-setups": [
-    "test/lab/guest/kernel.test.ts",
+  /** Unusual setups and faults, and the lab's own commands. CI has no time for them. */
+  "rare-cases": [
+    "test/lab/api-server/api-server.test.ts",
     "test/lab/bgp/vrf.test.ts",
-    "test/lab/leadership/flags.test.ts",
+    "test/lab/chart/chart.test.ts",
+    "test/lab/controller/takeover.test.ts",
+    "test/lab/guest/kernel.test.ts",
     "test/lab/lab.test.ts",
+    "test/lab/leadership/{flags,network-faults,secrets}.test.ts",
+    "test/lab/page/offline.test.ts",
+    "test/lab/pod-network/pod-network.test.ts",
+    "test/lab/speaker-layer2/{interfaces,shared-applications}.test.ts",
   ],
   /** Kubernetes in network namespaces. The other files in test/lab/ are unit tests. */
   lab: ["test/lab/!(checker)/**/*.test.ts"],
@@ -36,6 +42,8 @@ const FILES = {
   kind: ["test/kind/**/*.test.ts"],
   /** Reads the requests that the tests on kind have recorded. */
   rights: ["test/rights-of-run.test.ts"],
+  /** The switch from MetalLB with other tools and charts than those of the tests on kind. */
+  "rare-switches": ["test/chart/gitops.test.ts", "test/chart/switch.test.ts"],
   /** Tests that need no cluster, but more time or more programs than `make test` has. */
   slow: [
     "test/apiserver/applied-objects.test.ts",
@@ -44,10 +52,8 @@ const FILES = {
     "test/apiserver/down-node.test.ts",
     "test/apiserver/hostile.test.ts",
     "test/apiserver/node-token.test.ts",
-    "test/chart/gitops.test.ts",
     "test/chart/guides.test.ts",
     "test/chart/installation.test.ts",
-    "test/chart/switch.test.ts",
     "test/chart/small-clusters.test.ts",
     "test/chart/without-helm.test.ts",
     "test/commands.test.ts",
@@ -115,10 +121,11 @@ const config = defineConfig({
       // With isolation, loading the modules for each file would take longer than the tests.
       { test: { ...filesOf("unit"), ...WITHOUT_CLUSTER, isolate: false } },
       { test: { ...filesOf("slow"), ...WITHOUT_CLUSTER } },
+      { test: { ...filesOf("rare-switches"), ...WITHOUT_CLUSTER } },
       { test: { ...filesOf("lab-main"), ...ON_LAB } },
       { test: { ...filesOf("situations"), ...ON_LAB } },
       { test: { ...filesOf("reports"), ...ON_LAB } },
-      { test: { ...filesOf("rare-setups"), ...ON_LAB } },
+      { test: { ...filesOf("rare-cases"), ...ON_LAB } },
       { test: { ...filesOf("lab"), ...ON_LAB } },
       { test: { ...filesOf("readme"), ...ON_CLUSTER } },
       { test: { ...filesOf("kind"), ...ON_KIND } },

@@ -208,6 +208,7 @@ test("make soak gives all parts a new seed, and says how to repeat a failure", (
     "lib/property.test.ts": `import "fast-check";${PASSES}`,
     "test/lab/situations/random-faults.test.ts": PASSES,
     "test/lab/guest/kernel.test.ts": PASSES,
+    "test/chart/gitops.test.ts": PASSES,
     "test/fuzz/main.ts":
       'import { SEED } from "../seed.ts"; throw new Error(`fails with ${SEED}`);',
   });
@@ -216,7 +217,8 @@ test("make soak gives all parts a new seed, and says how to repeat a failure", (
   expect(stdout).toMatch(/^properties: passed/m);
   expect(stdout).toMatch(/^random-faults: passed/m);
   expect(stdout).toMatch(/^cut-limits: passed/m);
-  expect(stdout).toMatch(/^rare-setups: passed/m);
+  expect(stdout).toMatch(/^rare-cases: passed/m);
+  expect(stdout).toMatch(/^rare-switches: passed/m);
   expect(stdout).toMatch(/^reports: passed/m);
   expect(stdout).toMatch(/^endurance: passed/m);
   expect(stdout).toContain(`To repeat this run: HERALD_SEED=${seed} make soak`);

@@ -11,7 +11,7 @@ jobs:
   # The random tests with a new seed. If it finds a fault, the last line says how to repeat the run.
   soak:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -52,6 +52,9 @@ const RARE = [
   "balance-alb",
   "nodes-switch",
   "dhcp-switch",
+  "healed-partition",
+  "replay",
+  "wifi-bridge",
   "bgp-reboot",
   "bgp-hold-time",
 ];
