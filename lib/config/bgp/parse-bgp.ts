@@ -80,8 +80,8 @@ export function resourcesForNode(resources: BgpResources, labels: Labels): BgpRe
  * Reads the BGP part of the configuration.
  *
  * @param previous The configuration in use. Its objects win conflicts.
- * @param relabeled What has changed since `previous`. An object that now selects a further node is
- *   new to that node's speaker, and so loses a conflict there.
+ * @param relabeled What has changed since `previous`. An object that meets its rival on a node that
+ *   it didn't select before is new to that node's speaker, and so loses the conflict.
  */
 export function parseBgp(
   resources: BgpResources,
@@ -98,12 +98,15 @@ export function parseBgp(
     previous: previous?.bfdProfiles,
     read: readBfdProfile,
   });
-  const hasConflict = (labels: Labels = {}): boolean =>
-    parseBgp(resourcesForNode(resources, labels), [labels]).errors.some((each) => each.isConflict);
-  const hasSpread: ParseContext["hasSpread"] = ({ nodeSelectors: own }) =>
+  const hasConflict = (own: string, labels: Labels = {}): boolean =>
+    parseBgp(resourcesForNode(resources, labels), [labels]).errors.some(
+      ({ isConflict, name, message }) =>
+        isConflict && (name === own || message.includes(`"${own}"`)),
+    );
+  const hasSpread: ParseContext["hasSpread"] = ({ name, nodeSelectors: own }) =>
     relabeled.some(
       ({ before, after }) =>
-        matchesAny(own, after) && !matchesAny(own, before) && hasConflict(after),
+        matchesAny(own, after) && !matchesAny(own, before) && hasConflict(name, after),
     );
   const context = { resources, shareANode: nodeOverlapOf(nodes), previous, hasSpread };
   const advertisements = checkAdvertisements(context, communityNames);

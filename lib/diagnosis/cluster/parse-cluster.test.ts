@@ -22,12 +22,19 @@ test("the winner of that conflict stays when it spreads to a node without the lo
   const bgpAdvertisements = ["a", "b"].map((name, localPref) =>
     resource(name, { localPref, nodeSelectors: [{ matchLabels: { [name]: "" } }] }),
   );
+  // These two have a conflict of their own on each node.
+  const peer = { peerAddress: "10.0.0.254", myASN: 1, peerASN: 1 };
+  const bgpPeers = [resource("c", peer), resource("d", peer)];
   const withLabels = (...labels: Labels[]): Snapshot =>
-    snapshotWith({ bgpAdvertisements, nodes: labels.map((each, at) => node(`node${at}`, each)) });
+    snapshotWith({
+      bgpAdvertisements,
+      bgpPeers,
+      nodes: labels.map((each, at) => node(`node${at}`, each)),
+    });
   const start = parseCluster(withLabels({ b: "" }, {}), {});
   const between = parseCluster(withLabels({ a: "", b: "" }, {}), { previous: start });
   for (const previous of [start, between]) {
     const { parts } = parseCluster(withLabels({ a: "", b: "" }, { b: "" }), { previous });
-    expect(parts.errors).toMatchObject([{ name: "a" }]);
+    expect(parts.errors).toMatchObject([{ name: "a" }, { name: "d" }]);
   }
 });
