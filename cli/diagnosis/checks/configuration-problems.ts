@@ -1,5 +1,6 @@
 /** Checks for errors in Herald's custom resources, such as IPAddressPools and BGPPeers. */
 
+import type { FieldError } from "../../../lib/config/config.ts";
 import { helmValueAdvice } from "../../../lib/diagnosis/helm-value-advice.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { shell } from "../../../lib/shell-command.ts";
@@ -8,6 +9,12 @@ import type { ClusterView } from "../view/cluster-view.ts";
 
 const EFFECT =
   "Herald applies the rest, and keeps the last valid version, if any, until its pods restart.";
+
+/** A speaker keeps the BGP resource that it had first, and a snapshot doesn't show that order. */
+const OF_RIVALS = {
+  effect: "Each speaker refuses one of the two, and names it in its ConfigurationState.",
+  nextStep: "Correct one of the two resources.",
+};
 
 /**
  * Returns one error for each invalid resource. If all resources are valid, returns the errors that
@@ -21,14 +28,18 @@ export function configurationProblems({
     return [...Map.groupBy(errors, ({ kind, name }) => `${kind} ${name}`).values()].map((own) => {
       const { kind = "", name = "" } = own[0] ?? {};
       const isInAddresses = own.some(({ path }) => path.startsWith("spec.addresses"));
-      const effect = own.every(({ isApplied }) => isApplied) ? "Herald applies the rest." : EFFECT;
+      const usual = {
+        effect: own.every(({ isApplied }) => isApplied) ? "Herald applies the rest." : EFFECT,
+        nextStep: `Correct the resource.${isInAddresses ? helmValueAdvice(pools, name) : ""}`,
+      };
+      const { effect, nextStep } = own.every(namesBgpRival) ? OF_RIVALS : usual;
       const resource = [`${kind.toLowerCase()}.metallb.io`, name];
       return {
         severity: "error",
         subject: { kind, namespace, name },
         reason: "ConfigurationError",
         message: `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${effect}`,
-        nextStep: `Correct the resource.${isInAddresses ? helmValueAdvice(pools, name) : ""}`,
+        nextStep,
         command: shell`kubectl edit ${resource} --namespace ${namespace}`,
       };
     });
@@ -54,4 +65,8 @@ export function configurationProblems({
       },
     ];
   });
+}
+
+function namesBgpRival({ kind, isConflict, message }: FieldError): boolean {
+  return isConflict === true && kind.startsWith("BGP") && message.includes(`${kind} "`);
 }

@@ -16,6 +16,7 @@ import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
 import type { SpeakerStatus } from "../../../lib/status/speaker-status.ts";
 import { explainCluster, problemsOf } from "../summary/report-fake.ts";
 import { viewOf } from "../view/cluster-view.ts";
+import { configurationProblems } from "./configuration-problems.ts";
 
 const MAC = "02:00:00:00:00:09";
 
@@ -39,6 +40,13 @@ function podSecurity(level: string): Partial<Snapshot> {
 }
 
 describe("problems", () => {
+  test("doesn't say which of two conflicting BGP resources a speaker uses", () => {
+    const bgpAdvertisements = [resource("a", { localPref: 1 }), resource("b", { localPref: 2 })];
+    const [problem] = configurationProblems(viewOf(snapshotWith({ bgpAdvertisements })));
+    expect(problem?.message).toMatch(/BGPAdvertisement "a" .* refuses one of the two/);
+    expect(problem?.nextStep).toBe("Correct one of the two resources.");
+  });
+
   test("reports a refused status of each Service that exists", () => {
     const refusedServices = ["default/web", "default/gone"].map((key) => ({
       service: key,
