@@ -82,7 +82,8 @@ function lossEffect(
       ...asked,
       severity: "unknown",
       message: `${what} But ${rival} changes too, and can lose the shared IP instead.`,
-      nextStep: "Change one of these Services at a time.",
+      nextStep:
+        "First change only the Service that should leave, and wait until it has its new IP.",
     };
   }
   const reasons = lost.flatMap((address) => after.whyLost.get(address) ?? []).slice(0, 1);
