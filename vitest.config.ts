@@ -22,7 +22,7 @@ const FILES = {
   situations: ["test/lab/situations/situations.test.ts"],
   /** It runs alone, because it keeps two cores busy, and judges by seconds. */
   reports: ["test/lab/reports/reports-over-time.test.ts"],
-  /** Unusual setups and faults, and the lab's own commands. CI has no time for them. */
+  /** Unusual setups and faults, and the lab's own commands. They need much CPU time. */
   "rare-cases": [
     "test/lab/api-server/api-server.test.ts",
     "test/lab/bgp/vrf.test.ts",

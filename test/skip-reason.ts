@@ -1,6 +1,6 @@
 /**
  * Starts the reason for skipping a test that no setup could make run, because it needs another
- * distribution or kernel. Any other skipped test fails `make test` and `make test-e2e`.
+ * distribution or kernel. Any other skipped test fails its part of scripts/test.
  */
 export const UNSUPPORTED_SYSTEM = "not on this system:";
 

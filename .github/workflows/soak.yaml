@@ -8,7 +8,7 @@ permissions:
   contents: read
 
 jobs:
-  # The random tests with a new seed. If it finds a fault, the last line says how to repeat the run.
+  # The rare cases, and the random tests with a new seed. A failure says how to repeat the run.
   soak:
     runs-on: ubuntu-24.04
     timeout-minutes: 300

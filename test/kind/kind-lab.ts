@@ -214,7 +214,7 @@ export class KindLab extends Lab {
 
   /**
    * Installs or upgrades the chart with these values. Returns when every pod is Ready. The group's
-   * audit trail begins with the first call, so the group must not uninstall the chart afterwards.
+   * audit trail begins with the first call, and assumes that the default chart stays installed.
    */
   override async startHerald({
     values = {},
