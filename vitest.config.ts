@@ -8,7 +8,7 @@ import { PATIENCE_MS } from "./test/patience.ts";
  *
  * - `make test` runs `lab-main` and `unit`.
  * - `make test-e2e` runs `situations`, `reports`, `lab`, `readme`, `kind`, `rights`, and `slow`.
- * - `make soak` runs `rare-cases` and `rare-switches`.
+ * - `make soak` runs `rare-cases` and `slowest`.
  */
 const FILES = {
   /** Assignment, ARP, NDP, failover, and BGP with real packets. */
@@ -27,7 +27,7 @@ const FILES = {
     "test/lab/api-server/api-server.test.ts",
     "test/lab/bgp/vrf.test.ts",
     "test/lab/chart/chart.test.ts",
-    "test/lab/controller/takeover.test.ts",
+    "test/lab/controller/{pools,takeover}.test.ts",
     "test/lab/guest/kernel.test.ts",
     "test/lab/lab.test.ts",
     "test/lab/leadership/{flags,network-faults,secrets}.test.ts",
@@ -42,26 +42,27 @@ const FILES = {
   kind: ["test/kind/**/*.test.ts"],
   /** Reads the requests that the tests on kind have recorded. */
   rights: ["test/rights-of-run.test.ts"],
-  /** The switch from MetalLB with other tools and charts than those of the tests on kind. */
-  "rare-switches": ["test/chart/gitops.test.ts", "test/chart/switch.test.ts"],
+  /** Attacks, and unusual ways to install or switch. They need no cluster, but much CPU time. */
+  slowest: [
+    "test/apiserver/hostile.test.ts",
+    "test/chart/{gitops,small-clusters,switch}.test.ts",
+    "test/ports/ports.test.ts",
+  ],
   /** Tests that need no cluster, but more time or more programs than `make test` has. */
   slow: [
     "test/apiserver/applied-objects.test.ts",
     "test/apiserver/changing-commands.test.ts",
     "test/apiserver/controller-token.test.ts",
     "test/apiserver/down-node.test.ts",
-    "test/apiserver/hostile.test.ts",
     "test/apiserver/node-token.test.ts",
     "test/chart/guides.test.ts",
     "test/chart/installation.test.ts",
-    "test/chart/small-clusters.test.ts",
     "test/chart/without-helm.test.ts",
     "test/commands.test.ts",
     "test/crds/crds.test.ts",
     "test/dist/plugin-kubeconfig.test.ts",
     "test/image/image.test.ts",
     "test/netns/newer-nft.test.ts",
-    "test/ports/ports.test.ts",
   ],
   unit: ["**/*.test.{ts,tsx}"],
 };
@@ -121,7 +122,7 @@ const config = defineConfig({
       // With isolation, loading the modules for each file would take longer than the tests.
       { test: { ...filesOf("unit"), ...WITHOUT_CLUSTER, isolate: false } },
       { test: { ...filesOf("slow"), ...WITHOUT_CLUSTER } },
-      { test: { ...filesOf("rare-switches"), ...WITHOUT_CLUSTER } },
+      { test: { ...filesOf("slowest"), ...WITHOUT_CLUSTER } },
       { test: { ...filesOf("lab-main"), ...ON_LAB } },
       { test: { ...filesOf("situations"), ...ON_LAB } },
       { test: { ...filesOf("reports"), ...ON_LAB } },

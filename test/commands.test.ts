@@ -218,7 +218,7 @@ test("make soak gives all parts a new seed, and says how to repeat a failure", (
   expect(stdout).toMatch(/^random-faults: passed/m);
   expect(stdout).toMatch(/^cut-limits: passed/m);
   expect(stdout).toMatch(/^rare-cases: passed/m);
-  expect(stdout).toMatch(/^rare-switches: passed/m);
+  expect(stdout).toMatch(/^slowest: passed/m);
   expect(stdout).toMatch(/^reports: passed/m);
   expect(stdout).toMatch(/^endurance: passed/m);
   expect(stdout).toContain(`To repeat this run: HERALD_SEED=${seed} make soak`);
