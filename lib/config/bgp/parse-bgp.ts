@@ -98,16 +98,7 @@ export function parseBgp(
     previous: previous?.bfdProfiles,
     read: readBfdProfile,
   });
-  const hasConflict = (own: string, labels: Labels = {}): boolean =>
-    parseBgp(resourcesForNode(resources, labels), [labels]).errors.some(
-      ({ isConflict, name, message }) =>
-        isConflict && (name === own || message.includes(`"${own}"`)),
-    );
-  const hasSpread: ParseContext["hasSpread"] = ({ name, nodeSelectors: own }) =>
-    relabeled.some(
-      ({ before, after }) =>
-        matchesAny(own, after) && !matchesAny(own, before) && hasConflict(name, after),
-    );
+  const hasSpread = spreadCheckOf(resources, nodes, relabeled);
   const context = { resources, shareANode: nodeOverlapOf(nodes), previous, hasSpread };
   const advertisements = checkAdvertisements(context, communityNames);
   const peers = checkPeers(context, profiles.valid);
@@ -125,6 +116,34 @@ export function parseBgp(
       bfdProfiles: new Map([...profiles.valid, ...deleted]),
     },
     errors: [communities, profiles, advertisements, peers].flatMap(({ errors }) => errors),
+  };
+}
+
+/** Makes the check of whether an object has met its rival on a node that is new to it. */
+function spreadCheckOf(
+  resources: BgpResources,
+  nodes: ConfiguredNodes,
+  relabeled: readonly Relabeling[],
+): ParseContext["hasSpread"] {
+  let inCluster: ParseResult<BgpConfig> | undefined;
+  return ({ name: own, nodeSelectors }) => {
+    const hasConflict = ({ errors }: ParseResult<BgpConfig>): boolean =>
+      errors.some(
+        ({ isConflict, name, message }) =>
+          isConflict && (name === own || message.includes(`"${own}"`)),
+      );
+    const gained = relabeled.filter(
+      ({ before, after }) => matchesAny(nodeSelectors, after) && !matchesAny(nodeSelectors, before),
+    );
+    if (gained.length === 0) return false;
+    // Parsing for each node is slow, and most objects have no conflict anywhere.
+    inCluster ??= parseBgp(resources, nodes);
+    return (
+      hasConflict(inCluster) &&
+      gained.some(({ after = {} }) =>
+        hasConflict(parseBgp(resourcesForNode(resources, after), [after])),
+      )
+    );
   };
 }
 
