@@ -12,7 +12,7 @@ const EFFECT =
 
 /** A speaker keeps the BGP resource that it had first, and a snapshot doesn't show that order. */
 const OF_RIVALS = {
-  effect: "Each speaker refuses one of the two, and names it in its ConfigurationState.",
+  effect: "Where both apply, the speaker refuses one of the two, as its ConfigurationState says.",
   nextStep: "Correct one of the two resources.",
 };
 

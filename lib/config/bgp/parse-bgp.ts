@@ -8,7 +8,13 @@ import { memoize } from "../../memoize.ts";
 import type { IpRange } from "../../net/ip-address.ts";
 import { quoteMistyped } from "../../typing-mistakes.ts";
 import { checkEach, type CheckResult } from "../check-each.ts";
-import { configText, type Labels, type LabelSelector, type ParseResult } from "../config.ts";
+import {
+  configText,
+  type FieldError,
+  type Labels,
+  type LabelSelector,
+  type ParseResult,
+} from "../config.ts";
 import { FieldErrors, readSpec } from "../field-errors.ts";
 import { validRangesOf } from "../ip-address-pool.ts";
 import { matchesAny, readSelectors } from "../label-selector.ts";
@@ -119,31 +125,28 @@ export function parseBgp(
   };
 }
 
-/** Makes the check of whether an object has met its rival on a node that is new to it. */
+/** Makes the check of whether a speaker refuses an object that a label has made new to its node. */
 function spreadCheckOf(
   resources: BgpResources,
   nodes: ConfiguredNodes,
   relabeled: readonly Relabeling[],
 ): ParseContext["hasSpread"] {
-  let inCluster: ParseResult<BgpConfig> | undefined;
-  return ({ name: own, nodeSelectors }) => {
-    const hasConflict = ({ errors }: ParseResult<BgpConfig>): boolean =>
-      errors.some(
-        ({ isConflict, name, message }) =>
-          isConflict && (name === own || message.includes(`"${own}"`)),
-      );
+  const parseFor = (labels: Labels = {}, previous?: BgpConfig): ParseResult<BgpConfig> =>
+    parseBgp(resourcesForNode(resources, labels), [labels], previous);
+  const errorsOn = memoize(
+    ({ before, after }: Relabeling) => parseFor(after, parseFor(before).config).errors,
+  );
+  let hasConflict: boolean | undefined;
+  return (kind, { name, nodeSelectors }) => {
     const gained = relabeled.filter(
       ({ before, after }) => matchesAny(nodeSelectors, after) && !matchesAny(nodeSelectors, before),
     );
     if (gained.length === 0) return false;
-    // Parsing for each node is slow, and most objects have no conflict anywhere.
-    inCluster ??= parseBgp(resources, nodes);
-    return (
-      hasConflict(inCluster) &&
-      gained.some(({ after = {} }) =>
-        hasConflict(parseBgp(resourcesForNode(resources, after), [after])),
-      )
-    );
+    // Parsing for each node is slow, and most clusters have no conflict.
+    hasConflict ??= parseBgp(resources, nodes).errors.some(({ isConflict }) => isConflict);
+    const isOwn = (error: FieldError): boolean =>
+      error.isConflict === true && error.kind === kind && error.name === name;
+    return hasConflict && gained.flatMap(errorsOn).some(isOwn);
   };
 }
 
@@ -152,7 +155,7 @@ interface ParseContext {
   readonly resources: BgpResources;
   readonly shareANode: NodeOverlap;
   readonly previous: BgpConfig | undefined;
-  readonly hasSpread: (object: BgpPeer | BgpAdvertisement) => boolean;
+  readonly hasSpread: (kind: string, object: BgpPeer | BgpAdvertisement) => boolean;
 }
 
 function checkCommunities(objects: readonly CustomResource[]): CheckResult<CommunityNames> {
@@ -186,7 +189,7 @@ function checkAdvertisements(
     kind,
     objects: resources.advertisements ?? [],
     previous: former,
-    hasSpread,
+    hasSpread: (own) => hasSpread(kind, own),
     read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
     conflictKey: (own) => ({ ...own, communities: [], weightByPods: false }),
     resolveConflicts: (advertisement, errors, others) => {
@@ -218,7 +221,7 @@ function checkPeers(
     kind,
     objects: resources.peers ?? [],
     previous: previous?.peers,
-    hasSpread,
+    hasSpread: (own) => hasSpread(kind, own),
     read: readBgpPeer,
     groupOf: sessionKeyOf,
     conflictKey: (peer) => [sessionKeyOf(peer), peer.nodeSelectors],

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { Labels } from "../../config/config.ts";
+import type { CustomResource } from "../../kube/objects.ts";
 import { parseCluster } from "./parse-cluster.ts";
 import { node, resource, snapshotWith } from "./snapshot-fake.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -37,4 +38,19 @@ test("the winner of that conflict stays when it spreads to a node without the lo
     const { parts } = parseCluster(withLabels({ a: "", b: "" }, { b: "" }), { previous });
     expect(parts.errors).toMatchObject([{ name: "a" }, { name: "d" }]);
   }
+});
+
+test("each of several resources that a label brings to their rival loses", () => {
+  const selecting = (name: string, label: string, localPref: number): CustomResource =>
+    resource(name, { localPref, nodeSelectors: [{ matchLabels: { [label]: "" } }] });
+  const bgpAdvertisements = [
+    selecting("a", "edge", 1),
+    selecting("b", "edge", 1),
+    selecting("c", "core", 2),
+  ];
+  const withLabels = (labels: Labels): Snapshot =>
+    snapshotWith({ bgpAdvertisements, nodes: [node("node1", labels)] });
+  const previous = parseCluster(withLabels({ core: "" }), {});
+  const { parts } = parseCluster(withLabels({ core: "", edge: "" }), { previous });
+  expect(parts.errors).toMatchObject([{ name: "a" }, { name: "b" }]);
 });
