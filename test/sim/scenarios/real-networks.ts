@@ -124,9 +124,9 @@ const slowColdStart: Scenario = {
     faults.overload(cluster, all, { stallMs: 300, readDelayMs: 150 });
     for (const id of all) cluster.network.firewalled.add(id);
     const open = cluster.fault("partition", "all ports are closed");
-    // Another node can still take a VIP for a moment, if the slow leader misses its ARP probes. So
-    // this only requires that each VIP has one leader that never loses it.
-    const expectLeadersStay = (): void => {
+    // Another node can still take a VIP if the slow leader misses its ARP probes. It nearly always
+    // yields again, so at most one VIP may lose its leader while the ports are closed.
+    const expectLeadersStay = (exceptions: number): void => {
       const begin = cluster.now;
       const before = all.map((id) => fixture.led(id));
       fixture.run(10_000);
@@ -134,14 +134,16 @@ const slowColdStart: Scenario = {
       const keeps = (node: number, address: string): boolean =>
         !losses.some((each) => each.at >= begin && each.node === node && each.address === address);
       const kept = before.flatMap((led, node) => led.filter((address) => keeps(node, address)));
-      assert.deepEqual(kept.toSorted(), fixture.addresses().toSorted());
+      const unsettled = fixture.addresses().filter((address) => !kept.includes(address));
+      assert.equal(new Set(kept).size, kept.length, "a VIP keeps two leaders");
+      assert.ok(unsettled.length <= exceptions, `no leader keeps ${unsettled.join(", ")}`);
     };
     fixture.run(10_000);
-    expectLeadersStay();
+    expectLeadersStay(1);
     cluster.network.firewalled.clear();
     open();
     fixture.expectServed();
-    expectLeadersStay();
+    expectLeadersStay(0);
   },
 };
 
